@@ -369,6 +369,7 @@ export class MasterClient {
           xattr: publication.xattr ?? new Map(),
           mode: publication.mode,
           ttl: publication.ttlMs,
+          attributes: publication.attributes,
           returnsStatus: publication.returnsStatus,
           commonOptions: {
             writtenFileId,

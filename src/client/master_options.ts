@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { NewAttributes } from "../common/posix.ts";
 import type { FileStatus, TtlAction, WriteType, Xattr } from "./file_status.ts";
 import type { Guard } from "./session/guard.ts";
 
@@ -68,6 +69,8 @@ export type Publication = {
   readonly persistWaitMs?: number;
   /** 32 hexadecimal digits. Of several staged files published with one id, the first counts. */
   readonly operationId?: string | undefined;
+  /** Set in the same step if the masters can; the returned status tells. */
+  readonly attributes?: NewAttributes | undefined;
   readonly returnsStatus?: boolean;
 };
 

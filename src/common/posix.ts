@@ -45,6 +45,12 @@ export type PosixAttributes = {
   readonly mtime?: Instant | "now" | undefined;
 };
 
+/** The same with fixed times. */
+export type NewAttributes = Omit<PosixAttributes, "atime" | "mtime"> & {
+  readonly atime?: Instant | undefined;
+  readonly mtime?: Instant | undefined;
+};
+
 export function instantOf(ms: number): Instant {
   const seconds = Math.floor(ms / 1000);
   return { seconds, nanoseconds: Math.round((ms - seconds * 1000) * 1e6) };

@@ -2,10 +2,12 @@
  * Changes of names and attributes. Each is one call to the masters, which apply the rules of POSIX.
  * @module
  */
+
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { hasReason, isRockpoolError } from "../common/errors.ts";
 import type { FileType } from "../common/posix.ts";
+import { Deferrals } from "./files/deferred_attributes.ts";
 import type { OpenFiles } from "./files/open_files.ts";
 import type { Entry } from "./kernel/answer.ts";
 import { answering, FuseError } from "./kernel/errno.ts";
@@ -32,6 +34,7 @@ export class Tree {
   readonly #view: View;
   readonly #files: OpenFiles;
   readonly #directories: Directories;
+  readonly #deferrals = new Deferrals();
   readonly #external: ExternalWrites;
 
   constructor(view: View, files: OpenFiles, directories: Directories, external: ExternalWrites) {
@@ -194,6 +197,12 @@ export class Tree {
     };
     const isEmpty = Object.values(attributes).every((value) => value === undefined);
     if (isEmpty || node.open?.isRemoved === true) return view.recent(actor, node);
+    const created = node.open?.status.isCompleted === false ? node.open.status : null;
+    const mayDefer =
+      created !== null && this.#deferrals.allows(actor.identity, created, attributes);
+    if (mayDefer && (await this.#files.defer(actor, node, attributes)))
+      return view.recent(actor, node);
+    await this.#files.sendDeferred(node);
     // A later commit would overwrite the time, and clear setuid and setgid.
     if (attributes.mtime !== undefined || ((mode ?? 0) & 0o6000) !== 0)
       await this.#files.commit(node);
@@ -201,6 +210,7 @@ export class Tree {
     const status = await view.address.byEither(actor, node, (files, path) =>
       files.posix.setAttributes(path, attributes),
     );
+    if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
     node.open?.observe(status, asked.askedAt);
     view.changed(node);
     return view.learn(node, { status, ...view.asking(actor.identity) });
@@ -208,6 +218,7 @@ export class Tree {
 
   /** @throws FuseError EACCES */
   async access(actor: Actor, node: Node, accessBits: number): Promise<void> {
+    await this.#files.sendDeferred(node);
     if ((await this.#view.current(actor, node, accessBits)) !== null) return;
     await this.#view.address.byEither(actor, node, (files, path) =>
       files.getStatus(path, accessBits === 0 ? {} : { accessBits }),

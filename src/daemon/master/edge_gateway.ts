@@ -87,6 +87,7 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
     case "ifUnchanged":
     case "openReserved":
     case "publishDeferred":
+    case "publishWithAttributes":
     case "yieldName":
       return allChanges(command.change, view);
     case "finishFile": {

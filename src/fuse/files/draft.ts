@@ -20,7 +20,7 @@ import { type LeaseOptions, writeReplayable } from "../../client/write/small_fil
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
-import { instantOf } from "../../common/posix.ts";
+import { instantOf, type NewAttributes } from "../../common/posix.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
@@ -28,6 +28,7 @@ import { SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft } from "../recovery/rows.ts";
+import { hasAttributes } from "./deferred_attributes.ts";
 import type { Spool } from "./scratch.ts";
 import { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
@@ -60,6 +61,8 @@ export class Draft {
   /** All writes went to the end of the file; with `isAppendOnly`, by O_APPEND. */
   isSequential = true;
   isAppendOnly = true;
+  /** See deferred_attributes.ts. */
+  attributes: NewAttributes | undefined;
   readonly buffer: WriteBuffer;
   readonly #view: View;
   readonly #spool: Spool;
@@ -105,6 +108,7 @@ export class Draft {
 
   touch(writer: Identity): void {
     this.modified = instantOf(Date.now());
+    if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
     this.#fence ??= this.#view.cluster.fenceOf(writer);
   }
 
@@ -156,7 +160,7 @@ export class Draft {
   /** @param replaced the only version that may be replaced */
   #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
     const [node, sessionId] = [this.#node, this.#fence];
-    if (upload.isNamed) return upload.publish({ sessionId });
+    if (upload.isNamed) return upload.publish({ sessionId }, { attributes: this.attributes });
     return this.#view.address.byIdentity(this.author, node, (_, path) => {
       const condition =
         replaced === undefined
@@ -171,6 +175,20 @@ export class Draft {
 
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
+    const { status, isMerged } = await this.#commitContent(base, options);
+    return { status: await this.sendAttributes(status), isMerged };
+  }
+
+  /** Sets the deferred attributes, unless the file has them. @returns its status then */
+  async sendAttributes(status: FileStatus): Promise<FileStatus> {
+    const { attributes } = this;
+    if (attributes === undefined || hasAttributes(status, attributes)) return status;
+    return this.#view.address.byIdentity(this.author, this.#node, (files, path) =>
+      files.posix.setAttributes(path, attributes),
+    );
+  }
+
+  async #commitContent(base: FileStatus, options: EditOptions): Promise<Committed> {
     if (this.stream !== null) return this.#commitStream(this.stream, options);
     const isUnchanged = base.lengthBytes === 0 && this.lengthOver(base) === 0;
     if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
@@ -279,6 +297,7 @@ export class Draft {
       fence: this.#fence,
       buffer: this.buffer.save(),
       prefix: this.#prefix,
+      ...(this.attributes && { attributes: this.attributes }),
     };
   }
 
@@ -289,6 +308,7 @@ export class Draft {
     this.isAppendOnly = saved.isAppendOnly;
     this.#fence = saved.fence;
     this.#prefix = saved.prefix;
+    this.attributes = saved.attributes;
   }
 
   /** Ends the stream of a rewrite in a temporary file, which leaves the old version in place. */

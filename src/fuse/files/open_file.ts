@@ -12,7 +12,7 @@ import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
-import type { Instant } from "../../common/posix.ts";
+import type { Instant, NewAttributes, PosixAttributes } from "../../common/posix.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
@@ -21,6 +21,7 @@ import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
+import { merged } from "./deferred_attributes.ts";
 import { Draft } from "./draft.ts";
 import type { ReadBudgets } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
@@ -97,6 +98,10 @@ export class OpenFile implements OpenVersion {
 
   get modified(): Instant | null {
     return this.#draft?.modified ?? null;
+  }
+
+  get deferred(): NewAttributes | undefined {
+    return this.#draft?.attributes;
   }
 
   /** Nothing is uncommitted or under way. */
@@ -350,6 +355,30 @@ export class OpenFile implements OpenVersion {
     this.#creator = identity;
     this.#touch();
     this.#commitLater(this.#draft);
+  }
+
+  /** @returns false unless the commit of a new file is going to set the attributes */
+  defer({ key }: Identity, change: PosixAttributes): Promise<boolean> {
+    return this.inTurn(async () => {
+      const draft = this.#draft;
+      if (draft?.isNew !== true || draft.author.key !== key) return false;
+      draft.attributes = merged(change, draft.attributes);
+      return true;
+    });
+  }
+
+  /** Precedes a call whose answer depends on the deferred attributes, or that changes them. */
+  sendDeferred(): Promise<void> {
+    return this.inTurn(async () => {
+      const draft = this.#draft;
+      if (draft?.attributes === undefined || this.isRemoved) return;
+      if (draft.attributes.mtime !== undefined) return this.#commit(); // or it outlasts later writes
+      const { view } = this.#parts;
+      const askedAt = view.nodes.tick();
+      this.observe(await draft.sendAttributes(this.status), askedAt);
+      draft.attributes = undefined;
+      view.changed(this.node);
+    });
   }
 
   /** The writes of a later open are no part of the first content, once that is committed. */

@@ -9,7 +9,7 @@ import type { Session } from "../../client/session/session.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { SETGID, SETUID } from "../../common/posix.ts";
+import { type PosixAttributes, SETGID, SETUID } from "../../common/posix.ts";
 import { TransientMap } from "../../common/transient_map.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
@@ -177,6 +177,7 @@ export class OpenFiles {
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
     const open = this.#byNode.get(node.id)?.file;
     if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
+    if (open?.deferred !== undefined) await open.sendDeferred();
     let isOvertaken = false;
     const find = async () => {
       const askedAt = this.#view.nodes.tick();
@@ -493,6 +494,18 @@ export class OpenFiles {
 
   async commit(node: Node): Promise<void> {
     await this.#byNode.get(node.id)?.file.commit();
+  }
+
+  /** See deferred_attributes.ts. Only for a caller whose own close is going to commit. */
+  async defer({ identity, pid }: Actor, node: Node, change: PosixAttributes): Promise<boolean> {
+    const own = this.#handlesOf(node).find(
+      (one) => one.change !== "none" && isSameProcess(one.pid, pid),
+    );
+    return own?.file.defer(identity, change) ?? false;
+  }
+
+  async sendDeferred(node: Node): Promise<void> {
+    if (node.open?.deferred !== undefined) await this.#byNode.get(node.id)?.file.sendDeferred();
   }
 
   /** A rename publishes what its caller has written, and never puts an incomplete file in place. */

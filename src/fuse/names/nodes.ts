@@ -10,7 +10,7 @@ import type { FileStatus } from "../../client/file_status.ts";
 import { containerIdOf, type InodeId, isFileId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { childOf, type Path, ROOT_PATH } from "../../common/path.ts";
-import type { FileType, Instant } from "../../common/posix.ts";
+import type { FileType, Instant, NewAttributes } from "../../common/posix.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { ROOT_NODE } from "../kernel/protocol.ts";
 import {
@@ -45,6 +45,8 @@ export interface OpenVersion {
   readonly lengthBytes: number;
   /** The time of the last write that is not committed. */
   readonly modified: Instant | null;
+  /** Attributes that the next commit sets. */
+  readonly deferred?: NewAttributes | undefined;
   readonly isRemoved: boolean;
   /** @returns false for a version that has replaced the open one */
   observe(status: FileStatus, askedAt: number): boolean;

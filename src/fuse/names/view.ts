@@ -343,8 +343,9 @@ export class View {
     known: Known,
   ): Promise<Pick<Entry, "attributes" | "attributesValidMs">> {
     const { owner, group, type, mode, specialBits, linkCount, linkTarget, device } = known.status;
-    const uid = await this.accounts.users.idOf(owner);
-    const gid = await this.accounts.groups.idOf(group);
+    const deferred = node.open?.deferred;
+    const uid = await this.accounts.users.idOf(deferred?.owner ?? owner);
+    const gid = await this.accounts.groups.idOf(deferred?.group ?? group);
     const { open } = node;
     const content = open?.status ?? known.status;
     const modified = open?.modified ?? null;
@@ -353,10 +354,10 @@ export class View {
       inode: node.inode,
       sizeBytes:
         type === "directory" ? 4096 : (linkTarget?.length ?? (open ?? content).lengthBytes),
-      accessed: content.atime,
-      modified: modified ?? content.mtime,
+      accessed: deferred?.atime ?? content.atime,
+      modified: deferred?.mtime ?? modified ?? content.mtime,
       changed: modified ?? content.ctime,
-      mode: FILE_TYPE[type] | (type === "symlink" ? 0o777 : specialBits | mode),
+      mode: FILE_TYPE[type] | (type === "symlink" ? 0o777 : specialBits | (deferred?.mode ?? mode)),
       linkCount,
       uid,
       gid,

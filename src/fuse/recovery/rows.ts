@@ -7,7 +7,7 @@
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileLock, LockRange } from "../../common/file_lock.ts";
 import type { Path } from "../../common/path.ts";
-import type { FileType, Instant } from "../../common/posix.ts";
+import type { FileType, Instant, NewAttributes } from "../../common/posix.ts";
 import type { MapView } from "../../common/transient_map.ts";
 import type { Identity } from "../host/identities.ts";
 import type { ErrnoName } from "../kernel/errno.ts";
@@ -44,6 +44,7 @@ export type SavedDraft = {
   readonly buffer: SavedBuffer;
   /** A temporary file with the bytes that were streamed already. */
   readonly prefix: FileStatus | null;
+  readonly attributes?: NewAttributes;
 };
 
 export type FileRow = {

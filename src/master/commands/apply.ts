@@ -111,7 +111,12 @@ import {
   reserveIds,
   revokeLease,
 } from "./writes/open.ts";
-import { checkPublishFile, publishFile } from "./writes/publish.ts";
+import {
+  checkPublishFile,
+  checkWithAttributes,
+  publishFile,
+  publishWithAttributes,
+} from "./writes/publish.ts";
 import { checkSetXattr, setXattr } from "./xattr.ts";
 
 /** The result of an entry, which is the same on every master; errors are results too. */
@@ -213,6 +218,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
     (context, plan, { change }) => publishFile(context, plan, change, true),
   ),
   publishFile: planned(checkPublishFile, publishFile),
+  publishWithAttributes: planned(checkWithAttributes, publishWithAttributes),
   putLoadJob: unchecked(putLoadJob),
   reclaim: unchecked(reclaim),
   remove: planned(checkRemove, remove),

@@ -13,7 +13,7 @@ import type {
 } from "../../common/file_facts.ts";
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
-import type { PosixFacts } from "../../common/posix.ts";
+import type { PosixAttributes, PosixFacts } from "../../common/posix.ts";
 import type { Guard } from "./session.ts";
 
 /**
@@ -222,6 +222,7 @@ export type CompleteFileOptions = {
   readonly xattr?: Readonly<Record<string, Uint8Array>>;
   readonly mode?: number;
   readonly ttlMs?: number;
+  readonly attributes?: PosixAttributes;
   readonly returnsStatus?: boolean;
   /** The id of the call that created the file, if the client repeats it. */
   readonly createOperation?: OperationId;

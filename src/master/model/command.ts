@@ -214,6 +214,14 @@ const publication = struct({
   ttlMs: nullable(int),
 });
 
+const posixAttributes = {
+  owner: nullable(text),
+  group: nullable(text),
+  mode: nullable(uint),
+  atime: newTime,
+  mtime: newTime,
+};
+
 /** New limits of a quota: null keeps the old one, a null `max` removes it. */
 const limit = nullable(struct({ max: nullable(uint) }));
 const limits = { bytes: limit, files: limit };
@@ -499,6 +507,15 @@ const command = union({
       lengthMinBytes: uint,
     }),
   ],
+  /** Sets the attributes of a named file, and publishes it without a change of its store. */
+  publishWithAttributes: [
+    69,
+    struct({
+      attributes: struct(posixAttributes),
+      isDeferred: bool,
+      change: union({ publishFile: [62, publication] }),
+    }),
+  ],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */
@@ -521,17 +538,7 @@ const command = union({
   handOver: [89, twoPaths],
   /** Creates a symbolic link, which `persists` queues for the store, or another special file. */
   makeSpecial: [90, struct({ path, special, mode: uint, persists: bool, ttlMs: int, ttlAction })],
-  setPosixAttributes: [
-    91,
-    struct({
-      path,
-      owner: nullable(text),
-      group: nullable(text),
-      mode: nullable(uint),
-      atime: newTime,
-      mtime: newTime,
-    }),
-  ],
+  setPosixAttributes: [91, struct({ path, ...posixAttributes })],
 });
 export type Command = ValueOf<typeof command>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { kind: K }>;

@@ -81,6 +81,7 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
 
   yieldName: 14,
   amendFile: 14,
+  publishWithAttributes: 14,
 };
 
 export function minimumRules(command: Command): number {

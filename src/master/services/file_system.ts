@@ -2,6 +2,7 @@
  * FileSystemMasterClientService: the namespace for clients.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { TtlAction } from "../../common/file_facts.ts";
 import type { InodeId } from "../../common/ids.ts";
@@ -41,6 +42,7 @@ import {
 } from "./ports.ts";
 import { whileAwaited } from "./recent_calls.ts";
 import {
+  attributesFromWire,
   blockIdFromWire,
   blockLengthFromWire,
   fileInfoToWire,
@@ -293,6 +295,7 @@ function finishOf(options: CompleteFilePOptions | undefined): Partial<CompleteFi
     ...(options?.xattr.size ? { xattr: xattrFromWire(options.xattr) } : {}),
     ...(options?.mode !== undefined && { mode: options.mode & 0o7777 }),
     ...(options?.ttl !== undefined && { ttlMs: ttlFromWire(options.ttl) }),
+    ...(options?.attributes && { attributes: attributesFromWire(options.attributes) }),
     ...(options?.returnsStatus === true && { returnsStatus: true }),
   };
 }

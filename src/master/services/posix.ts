@@ -10,11 +10,10 @@ import type { ServiceTable } from "../../rpc/service.ts";
 import { typeFromWire } from "../../rpc/wire_posix.ts";
 import { invalid } from "../commands/context.ts";
 import type { Call, FileInfo } from "../model/api.ts";
-import { isInstant } from "../model/posix/attributes.ts";
 import type { Special } from "../model/posix/codecs.ts";
 import { isThrough, ttlOf } from "./file_system.ts";
 import { callOf, leaderChange, type MasterServicePorts } from "./ports.ts";
-import { fileInfoToWire } from "./wire_codec.ts";
+import { fileInfoToWire, instantFromWire } from "./wire_codec.ts";
 
 const MODE_BITS = 0o7777;
 
@@ -79,6 +78,5 @@ function specialOf(kind: Special["kind"], { linkTarget, device = 0 }: MakeNodeRe
 
 function timeOf(time: NewTime | undefined): PosixAttributes["mtime"] {
   if (time?.instant === undefined) return time && "now";
-  if (isInstant(time.instant)) return time.instant;
-  throw invalid(`Bad time: ${JSON.stringify(time.instant)}`, "Give 0 to 999999999 nanoseconds");
+  return instantFromWire(time.instant);
 }

@@ -7,11 +7,13 @@
  * block of a file has an entry, even without locations.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { TtlAction, WorkerNetAddress } from "../../common/file_facts.ts";
 import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../common/ids.ts";
 import { XATTR_BYTES_MAX } from "../../common/limits.ts";
 import { parsePath } from "../../common/path.ts";
+import type { Instant, NewAttributes } from "../../common/posix.ts";
 import { serialOf } from "../../common/revisions.ts";
 import type { WorkerInfoInit } from "../../proto/gen/block_master.ts";
 import type * as wire from "../../proto/gen/common.ts";
@@ -42,6 +44,7 @@ import type {
   WorkerInfo,
   XattrChange,
 } from "../model/api.ts";
+import { isInstant } from "../model/posix/attributes.ts";
 
 /**
  * 2 PiB: the journal's signed numbers are below 2^52, and the sum of two such lengths still fits
@@ -343,4 +346,22 @@ export function blocksOnTiersFromWire(
       blockIds: blockIds(tiers),
     })),
   ];
+}
+
+export function instantFromWire(instant: Instant): Instant {
+  if (isInstant(instant)) return instant;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `Bad time: ${JSON.stringify(instant)}`,
+    "Give 0 to 999999999 nanoseconds",
+  );
+}
+
+export function attributesFromWire({ mode, atime, mtime, ...names }: NewAttributes): NewAttributes {
+  return {
+    ...names,
+    mode: mode && mode & 0o7777,
+    atime: atime && instantFromWire(atime),
+    mtime: mtime && instantFromWire(mtime),
+  };
 }

@@ -54,6 +54,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "byWriter":
     case "openReserved":
     case "publishDeferred":
+    case "publishWithAttributes":
     case "yieldName":
       return footprintOf(view, command.change);
     case "ifUnchanged": {

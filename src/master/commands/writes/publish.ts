@@ -38,7 +38,7 @@ import {
   toBePersisted,
 } from "../create.ts";
 import { checkUnchanged } from "../if_unchanged.ts";
-import { afterWrite } from "../posix/attributes.ts";
+import { afterWrite, checkSetPosixAttributes, setPosixAttributes } from "../posix/attributes.ts";
 import { releaseNames, renewNames } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";
 import { distrust } from "../unlink.ts";
@@ -210,6 +210,31 @@ export function publishFile(
     persistLater(context, { kind: "persistLater", fileId: file.id, fromMs, isDue: false });
   }
   return { value: { kind: "inode", id: file.id }, intentIds: [] };
+}
+
+type WithAttributes = CommandOf<"publishWithAttributes">;
+
+export function checkWithAttributes(
+  context: CheckContext,
+  { change, attributes }: WithAttributes,
+): PublishPlan {
+  const plan = checkPublishFile(context, change);
+  const { path } = plan.to;
+  if (targetOf(plan.to)?.id !== change.fileId || storeChangeOfPublish(context, change) !== null)
+    throw invalid(`${path} takes its attributes only after its publication`);
+  checkSetPosixAttributes(context, { kind: "setPosixAttributes", path, ...attributes });
+  return plan;
+}
+
+export function publishWithAttributes(
+  context: ChangeContext,
+  plan: PublishPlan,
+  { change, attributes, isDeferred }: WithAttributes,
+): Outcome {
+  const { path } = plan.to;
+  setPosixAttributes(context, plan.published, { kind: "setPosixAttributes", path, ...attributes });
+  const published = context.editor.file(change.fileId);
+  return publishFile(context, { ...plan, published }, change, isDeferred);
 }
 
 /** The store action that comes first, and the directories that it needs; see store_ops/plan.ts. */

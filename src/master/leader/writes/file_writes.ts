@@ -9,6 +9,7 @@ import { invariant } from "../../../common/invariant.ts";
 import { mark } from "../../../common/marks.ts";
 import { orNull } from "../../../common/or_null.ts";
 import { nameOf, type Path, parentOf } from "../../../common/path.ts";
+import type { PosixAttributes } from "../../../common/posix.ts";
 import {
   decodeReceipt,
   parseStagingPath,
@@ -38,6 +39,7 @@ import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
+import { attributeFieldsOf } from "../../model/posix/attributes.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -296,7 +298,7 @@ export class FileWrites {
     try {
       const now = this.#openFile(lease.fileId)?.path ?? path;
       const command = publishCommand(lease, now, options, receipt);
-      const { value } = await this.#publish(call, lease, command);
+      const { value } = await this.#publish(call, lease, command, options.attributes);
       if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
       // A front end has repeated a whole upload whose first attempt had succeeded.
@@ -333,7 +335,12 @@ export class FileWrites {
     });
   }
 
-  async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
+  async #publish(
+    call: Call,
+    lease: Lease,
+    command: Publish,
+    attributes?: PosixAttributes,
+  ): Promise<DedupeRow> {
     const { state, intents, loader, unseen, markers, lazy, change } = this.#parts;
     const { place, staged } = command;
     const prepare = async () => {
@@ -349,7 +356,7 @@ export class FileWrites {
       try {
         if (lazy.get(lease.fileId) !== null)
           return await this.#openAndPublish(call, lease, command, prepare);
-        return await change(call, this.#deferring(command), prepare);
+        return await change(call, this.#withAttributes(call, command, attributes), prepare);
       } catch (error) {
         const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
         if (!isStale || place?.isOverwrite !== true) throw error;
@@ -381,6 +388,16 @@ export class FileWrites {
       }
     await lazy.journal(lease.fileId);
     return change(call, command, prepare);
+  }
+
+  /** Leaves out attributes that cannot be set in the same entry. The writer sees that. */
+  #withAttributes({ principal }: Call, change: Publish, given?: PosixAttributes): Command {
+    const { state, proposer } = this.#parts;
+    const plain = this.#deferring(change);
+    if (given === undefined || state.view.rules() < 14) return plain;
+    const [attributes, isDeferred] = [attributeFieldsOf(given), plain !== change];
+    const command = { kind: "publishWithAttributes", change, attributes, isDeferred } as const;
+    return proposer.isValid(principal, command) ? command : plain;
   }
 
   #deferring(change: Publish): Command {

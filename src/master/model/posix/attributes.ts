@@ -8,7 +8,14 @@
  * ```
  * @module
  */
-import { type Instant, instantOf, type PosixFacts, SETGID, SETUID } from "../../../common/posix.ts";
+import {
+  type Instant,
+  instantOf,
+  type PosixAttributes,
+  type PosixFacts,
+  SETGID,
+  SETUID,
+} from "../../../common/posix.ts";
 import type { Inode } from "../inode.ts";
 import type { InodeExtras } from "../inode_extras.ts";
 
@@ -105,5 +112,18 @@ export function posixFactsOf(inode: Inode): PosixFacts | undefined {
     atime: atime ?? timeInXattr(inode, "atime") ?? instantOf(accessedMs || modifiedMs),
     mtime: mtimeOf(inode),
     ctime: instantOf(Math.max(changedMs, modifiedMs)),
+  };
+}
+
+/** The fields of a command that sets attributes. */
+export function attributeFieldsOf({ mode, owner, group, atime, mtime }: PosixAttributes) {
+  const newTime = (time: PosixAttributes["mtime"]) =>
+    time === undefined ? null : { instant: time === "now" ? null : time };
+  return {
+    mode: mode ?? null,
+    owner: owner ?? null,
+    group: group ?? null,
+    atime: newTime(atime),
+    mtime: newTime(mtime),
   };
 }

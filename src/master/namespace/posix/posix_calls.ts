@@ -2,6 +2,7 @@
  * Serves links, special files and POSIX attributes on the leader.
  * @module
  */
+
 import type { Path } from "../../../common/path.ts";
 import type { PosixAttributes } from "../../../common/posix.ts";
 import { removedOnceCreated } from "../../../common/written_file_error.ts";
@@ -12,6 +13,7 @@ import { prepareToMake } from "../../leader/writes/new_paths.ts";
 import type { Call, CreateDirectoryOptions, FileInfo } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { targetOf } from "../../model/inode_tree.ts";
+import { attributeFieldsOf } from "../../model/posix/attributes.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
 
 export type SpecialOptions = Omit<CommandOf<"makeSpecial">, "kind" | "path"> & {
@@ -20,9 +22,6 @@ export type SpecialOptions = Omit<CommandOf<"makeSpecial">, "kind" | "path"> & {
 };
 
 export type PosixMaster = Pick<PosixCalls, keyof PosixCalls>;
-
-const newTime = (time: PosixAttributes["mtime"]) =>
-  time === undefined ? null : { instant: time === "now" ? null : time };
 
 export class PosixCalls {
   readonly #parts: CallParts;
@@ -54,9 +53,7 @@ export class PosixCalls {
   }
 
   setAttributes(call: Call, path: Path, attributes: PosixAttributes): Promise<FileInfo> {
-    const { mode = null, owner = null, group = null } = attributes;
-    const [atime, mtime] = [newTime(attributes.atime), newTime(attributes.mtime)];
-    const command = { kind: "setPosixAttributes", path, mode, owner, group, atime, mtime } as const;
+    const command = { kind: "setPosixAttributes", path, ...attributeFieldsOf(attributes) } as const;
     return this.#change(call, path, command, () =>
       this.#parts.loader.ensureLoaded(path, freshnessFor(call)),
     );
