@@ -475,7 +475,9 @@ export class OpenFile implements OpenVersion {
 
   /** Empties the buffer into the cluster. */
   async #drain(draft: Draft): Promise<void> {
-    const streams = this.#mayStream(draft) && draft.hasTail;
+    // Other hosts may be filling the holes of a patch.
+    const isOwn = draft.isWhole || draft.buffer.isDense;
+    const streams = this.#mayStream(draft) && isOwn && draft.hasTail;
     await (streams ? this.#orLose(draft, draft.streamTail()) : this.#commit({ isEarly: true }));
   }
 

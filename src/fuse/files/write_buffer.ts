@@ -43,6 +43,11 @@ export class WriteBuffer {
     return this.#truncatedBytes === 0;
   }
 
+  /** Whether all bytes up to the last written one are written. */
+  get isDense(): boolean {
+    return this.#ranges.length === 1 && this.#ranges[0]?.start === 0;
+  }
+
   get usedBytes(): number {
     return this.#scratch.lengthBytes;
   }

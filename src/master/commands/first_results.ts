@@ -28,6 +28,7 @@ const SWEEP_EVERY = 64;
  * of kinds without a tag are not remembered.
  */
 const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
+  amendFile: 68,
   commitEdit: 81,
   createDirectory: 2,
   createFile: 3,

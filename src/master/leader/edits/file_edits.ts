@@ -79,7 +79,7 @@ export class FileEdits {
     });
   }
 
-  /** The file's write lease stands for the edit's. A repeated call replaces the amendment. */
+  /** The file's write lease stands for the edit's. Another call replaces the amendment. */
   async amend(call: Call, command: CommandOf<"amendFile">): Promise<EditGrant> {
     if (this.#parts.state.view.rules() < 14)
       throw new RockpoolError(
