@@ -28,6 +28,22 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
     assert.deepEqual([size, mode & 0o777, mtimeMs], [0, 0o600, 5000]);
   });
 
+  test("those of an open new file go with its commit, unless they take a right away", async () => {
+    const file = await open(at("/new"), "wx");
+    const modeOnMasters = async () => (await mounted.files.getStatus("/new")).mode;
+    await file.chmod(0o600);
+    assert.equal(await modeOnMasters(), 0o600);
+    await file.utimes(3, 3);
+    await file.write("new");
+    assert.notEqual((await file.stat()).mtimeMs, 3000);
+    await file.utimes(5, 5);
+    await file.chmod(0o644);
+    const own = await file.stat();
+    await file.close();
+    for (const { size, mode, mtimeMs } of [own, await stat(at("/new", 1))])
+      assert.deepEqual([size, mode & 0o777, mtimeMs], [3, 0o644, 5000]);
+  });
+
   test("a file that is written with an old time has the time of change of its writing", async () => {
     await writeFile(at("/copied"), "old");
     const file = await open(at("/copied"), "w");

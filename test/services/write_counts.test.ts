@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
@@ -181,6 +181,29 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
         await files.delete(`${at}/unloaded`, { isAlluxioOnly: true });
         assert.equal(await files.exists(`${at}/unloaded`), true);
       });
+
+      if (name === "negative")
+        test("a default write of 8 MiB takes one PUT, and an append sends only its own bytes", async (t) => {
+          const { files } = mounted;
+          const [path, old] = [`${at}/medium`, randomBytes(8 * MIB)];
+          await files.writeFile(path, old, { writeType: "MUST_CACHE" });
+          await assertCost(
+            t,
+            [1],
+            () => files.persist(path),
+            () => files.getStatus(path, { awaitsPersist: true }),
+          );
+          assert.equal(
+            (await bucket.head(keyOf("medium")))?.etag,
+            createHash("md5").update(old).digest("hex"),
+          );
+          proxy.sentBytes = 0;
+          await files.appendFile(path, SMALL, THROUGH);
+          assert.ok(proxy.sentBytes < 2 * SMALL.length, `${proxy.sentBytes} bytes`);
+          assert.ok(
+            Buffer.concat([old, SMALL]).equals(await buffer(await bucket.get(keyOf("medium")))),
+          );
+        });
 
       if (name === "plain")
         test("an append uploads only what follows the stored blocks", async () => {

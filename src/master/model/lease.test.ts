@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { row } from "../../common/codec.ts";
 import { fileIdOf } from "../../common/ids.ts";
 import { parsePath } from "../../common/path.ts";
 import { decodeReceipt, encodeReceipt } from "../../common/staging.ts";
 import { type Command, decodeEntry, encodeEntry, type JournalEntry } from "./command.ts";
+import { inodeExtras } from "./inode_extras.ts";
 import { intentRow } from "./intent.ts";
 import { leaseRow } from "./lease.ts";
 
@@ -121,6 +123,34 @@ keepsCommand(
   { kind: "openReserved", fileId, parentId: fileId, childVersion: 2, change: open },
   "0105000175000042ffffff0fffffff0f023c022f66010009a0030001010000ed03030103683a3103312e320101026162",
 );
+keepsCommand(
+  {
+    kind: "yieldName",
+    fileId,
+    change: { kind: "rename", path, dstPath: path, isOverwrite: false },
+  },
+  "0105000175000043ffffff0f07022f66022f6600",
+);
+keepsCommand(
+  {
+    kind: "amendFile",
+    fileId,
+    truncateBytes: 5,
+    ranges: [{ offsetBytes: 1, lengthBytes: 2 }],
+    lengthMinBytes: 4,
+  },
+  "0105000175000044ffffff0f010501010204",
+);
+keepsCommand(
+  {
+    kind: "publishWithAttributes",
+    attributes: { owner: "u", group: null, mode: 0o600, atime: null, mtime: null },
+    isDeferred: true,
+    change: publish,
+  },
+  "0105000175000045010175000180030000013effffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
+);
+keeps("a directory in use", row(inodeExtras), { isInUse: true }, "010a0100");
 
 test("a receipt keeps its text, and a damaged one is refused", () => {
   const receipt = { fileId, lengthBytes: 3, staged };

@@ -23,6 +23,7 @@ import {
   type Entry,
   FILES,
   type History,
+  isConflictName,
   isWithin,
   ROOT,
   type Snapshot,
@@ -59,6 +60,7 @@ export class Auditor {
   readonly #known = new Map<string, { content: Content; version?: string }>();
   /** Paths of overwrites that a Java or killed client has left open, which no status shows. */
   #leased: readonly string[] = [];
+  #conflictCount = 0;
   #version = FIRST_VERSION;
 
   constructor(files: FileSystem, store: Store, note: (line: string) => void) {
@@ -148,9 +150,21 @@ export class Auditor {
   /** All names of a file show the state of one, whose place in the store is `ufsPath`. */
   #persistenceOf({ path, ufsPath, persistence }: FileStatus): string {
     if (persistence !== "PERSISTED" || ufsPath.endsWith(path)) return persistence;
-    const store = this.#store.contents();
-    const isCopied = store.get(path) === store.get(ufsPath.slice(ufsPath.lastIndexOf(ROOT)));
+    const primary = ufsPath.slice(ufsPath.lastIndexOf(ROOT));
+    const store = this.#store.contents([path, primary]);
+    const isCopied = store.get(path) === store.get(primary);
     return isCopied ? persistence : "TO_BE_PERSISTED";
+  }
+
+  /** The paths of the conflicts that were reported since the last call. */
+  async newConflicts(): Promise<string[]> {
+    const { changes } = await this.#files.admin.unfinishedInStores();
+    const paths = changes.flatMap(
+      ({ reason }) => /^Others have written (\S+)/.exec(reason ?? "")?.[1] ?? [],
+    );
+    const added = paths.slice(this.#conflictCount);
+    this.#conflictCount = paths.length;
+    return added;
   }
 
   async snapshot(load: "ONCE" | "ALWAYS"): Promise<Snapshot> {
@@ -203,6 +217,7 @@ export class Auditor {
   /** Removes the remains of failed writers and of conflicts, and provides what a round starts from. */
   async prepare(snapshot: Snapshot, given: Round["given"]): Promise<Snapshot> {
     const unwanted = [
+      ...[...snapshot.namespace.keys()].filter(isConflictName),
       ...FILES.filter((path) => !isSound(snapshot, path)),
       ...[...snapshot.namespace.keys()].filter((path) => (given[path] ?? "present") !== "present"),
     ];

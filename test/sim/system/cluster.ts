@@ -235,6 +235,15 @@ export class SimulatedCluster implements Target {
       takesSpace && paths.test(label) ? delayMs : 0;
   }
 
+  /** Keeps a host from reaching the store; null ends that. */
+  cutOff(host: string | null): void {
+    this.#nemesis.cutOffHost = host;
+  }
+
+  onStoreChange(listener: () => void): void {
+    this.#nemesis.onChange = listener;
+  }
+
   /** Makes the workers evict all that they may. */
   async fillCaches(share?: number): Promise<void> {
     this.#ports ??= this.connectPorts("member");

@@ -113,6 +113,7 @@ export class Driver {
       hasSyncInterval: target.hasSyncInterval,
       before,
       calls,
+      conflicts: await auditor.newConflicts(),
       ...struck,
       settled,
       synced,

@@ -42,6 +42,10 @@ function recoveryMsOf(kind: FaultKind): number {
 export class Nemesis {
   /** A further latency of some requests, which is no fault. */
   latencyMsOf: (request: Pick<StoreRequest<unknown>, "label" | "takesSpace">) => number = () => 0;
+  /** Requests of this host are lost. */
+  cutOffHost: string | null = null;
+  /** Called after each change of the store. */
+  onChange = () => {};
   readonly #store: Store;
   readonly #hitProcess: (fault: Fault) => void;
   #armed: readonly Fault[] = [];
@@ -131,6 +135,7 @@ export class Nemesis {
 
   #noteChange(sender: Process, paths: readonly string[]): void {
     for (const path of paths) this.#windows.changed(sender, path);
+    this.onChange();
     this.#storeLog.push({ atMs: performance.now(), store: this.#store.contents() });
   }
 
@@ -147,6 +152,7 @@ export class Nemesis {
       };
       const fail = (failure: Error) =>
         reply(failure.message.split(":")[0] ?? "", () => reject(failure));
+      if (sender.name === this.cutOffHost) return fail(error("lost"));
       if (isOn("outage") || lasting("lostRequest") > 0) return fail(error("lost"));
       if (isOn("rejection") && isChange) return fail(error("denied"));
       if (isOn("fullStore") && takesSpace) return fail(error("full"));

@@ -126,6 +126,8 @@ export type History = Faults & {
 
   readonly before: Snapshot;
   readonly calls: readonly Call[];
+  /** The paths whose files the masters report as moved to conflict names. */
+  readonly conflicts?: readonly string[];
   /** Side effects that exceptions permit. */
   readonly implied?: readonly Call[];
   /** After the faults have ended and background work is done. */
@@ -141,6 +143,7 @@ export type Finding = {
 };
 
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
+export const isConflictName = (path: string) => /\/\.\w+\.conflict-\d+$/.test(path);
 export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
 export const isExternal = (call: Call): call is Call<"external"> => call.kind === "external";
 export const isChange = ({ kind }: Call) => !/read|list|sync|free|lock/.test(kind);

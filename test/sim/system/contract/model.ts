@@ -357,7 +357,10 @@ export function stepsOf(history: History, call: Call): Step[] {
   return [only((state) => succeed(state).length === 0 || isBusy(state)), ...steps];
 }
 
-/** The masters notice an external change. It never takes the place of a version that came after it. */
+/**
+ * The masters notice an external change. It never takes the place of a version that came after it,
+ * unless that is unpersisted, and is reported as moved to a conflict name.
+ */
 function noticed(history: History, call: Call<"external">): Step {
   const replaced = history.calls.filter(isExternal).flatMap((change) =>
     // A call that loses the race against it leaves the namespace with the version from before.
@@ -372,7 +375,9 @@ function noticed(history: History, call: Call<"external">): Step {
       const parent = dirname(path);
       const isEmptied = parent !== ROOT && treeOf(state, parent).length === 1;
       const states = [isEmptied ? without(state, parent) : withParent(state, path)];
-      if (state[path] !== undefined && !replaced.includes(state[path].content)) return states;
+      const known = state[path];
+      const yields = history.conflicts?.includes(path) && known?.fallbacks.length !== 0;
+      if (known !== undefined && !replaced.includes(known.content) && !yields) return states;
       const { lease = "", handles = [], ttl = "FREE" } = state[path] ?? {};
       return [
         ...states,

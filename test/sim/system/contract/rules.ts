@@ -14,6 +14,7 @@ import {
   FILES,
   type Finding,
   type History,
+  isConflictName,
   isExternal,
   isThrough,
   isWithin,
@@ -222,10 +223,12 @@ function* immutable({ before, calls, settled, synced }: History): Iterable<Findi
   }
 }
 
-/** Temporary files do not show in the namespace. */
-function* tidy({ synced }: History): Iterable<Finding> {
-  for (const [path, { content }] of synced.namespace)
-    if (!PATHS.includes(path)) yield { path, content, message: "is left behind" };
+/** Temporary files do not show in the namespace. A conflict is reported, and its file is stored. */
+function* tidy({ synced, conflicts = [] }: History): Iterable<Finding> {
+  for (const [path, { content, persistence }] of synced.namespace) {
+    const isKept = isConflictName(path) && conflicts.length > 0 && persistence === "PERSISTED";
+    if (!PATHS.includes(path) && !isKept) yield { path, content, message: "is left behind" };
+  }
 }
 
 const RULES = {

@@ -7,7 +7,7 @@ import { type Content, contentOf, symlinkTo } from "../contract/content.ts";
 import type { History, Stored } from "../contract/history.ts";
 
 export interface Store extends Pick<History, "isConditional" | "renamesByCopy"> {
-  contents(): Stored;
+  contents(paths?: string[]): Stored;
   /** ABSENT deletes the file. */
   set(path: string, content: Content): void;
 }

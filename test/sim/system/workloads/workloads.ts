@@ -25,6 +25,7 @@ import { Permissions } from "./permissions.ts";
 import { pressure } from "./pressure.ts";
 import { Recovery } from "./recovery.ts";
 import type { Context, Workload } from "./workload.ts";
+import { WriteBack } from "./write_back.ts";
 
 type Kind = {
   readonly stepCount: number;
@@ -57,6 +58,11 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
     stepCount: 20,
     create: (context) => new Recovery(context),
     needs: { recoversMounts: true },
+  },
+  writeBack: {
+    stepCount: 10,
+    create: (context) => new WriteBack(context),
+    needs: { mountWriteType: "ASYNC_THROUGH" },
   },
   checkpoints: {
     stepCount: 5,

@@ -1,0 +1,207 @@
+/**
+ * The way from `close` to the store. Only a closed state of a file is ever stored, and a
+ * conflict with an external file ends by itself, with both files in the store.
+ * @module
+ */
+
+import assert from "node:assert/strict";
+import { constants } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  ABSENT,
+  bytesOf,
+  CELL_BYTES,
+  type Content,
+  cellsOf,
+  patched,
+} from "../contract/content.ts";
+import { ROOT } from "../contract/history.ts";
+import { list } from "../front_ends/client.ts";
+import type { Descriptor, Kernel } from "../front_ends/kernel.ts";
+import { type Host, libraryHost, mountHost } from "./hosts.ts";
+import {
+  type Context,
+  eventually,
+  outcomeOf,
+  type Steps,
+  type Workload,
+  withFault,
+} from "./workload.ts";
+
+const { O_CREAT, O_TRUNC, O_WRONLY } = constants;
+const WRITING = O_WRONLY | O_CREAT | O_TRUNC;
+const FAULTS = ["killLeader", "killWorker", "resetLeader", "lostReply", "outage"] as const;
+/** Enough for a mount to stream the file. */
+const STREAMED_CELLS = 20;
+
+export class WriteBack implements Workload {
+  readonly steps: Steps = {
+    archive: [4, () => this.#archive()],
+    conflict: [4, () => this.#conflict()],
+    renameDuringUpload: [1, () => this.#renameDuringUpload()],
+    cutOffWorker: [1, () => this.#cutOffWorker()],
+    emptyInbox: [1, () => this.#emptyInbox()],
+  };
+  readonly #context: Context;
+  readonly #library: Host;
+  #kernel!: Kernel;
+  #count = 0;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#library = libraryHost(context.cluster.auditor);
+  }
+
+  get #files() {
+    return this.#context.cluster.auditor;
+  }
+
+  async start(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    await this.#files.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
+    if (!dice.setup.cachesAbsence)
+      await this.#files.setPathDefaults(
+        ROOT,
+        new Map([["rockpool.user.file.conflict.policy", "RENAME"]]),
+      );
+    this.#kernel = await cluster.mount();
+  }
+
+  finish(): Promise<void> {
+    return eventually(
+      "no file is stuck",
+      async () => (await this.#files.admin.unfinishedInStores()).files.length === 0,
+    );
+  }
+
+  #newPath(): string {
+    return `${ROOT}/n${this.#count++}`;
+  }
+
+  #stored(path: string): Content {
+    return this.#context.cluster.store.contents([path]).get(path) ?? ABSENT;
+  }
+
+  #untilStored(path: string, content: Content): Promise<void> {
+    return eventually(`${path} is stored`, () => this.#stored(path) === content);
+  }
+
+  #perhapsWithFault(work: () => Promise<unknown>): Promise<unknown> {
+    return this.#context.dice.chance(0.5) ? withFault(this.#context, FAULTS, work) : work();
+  }
+
+  /** Writes members, and goes back to their headers. @returns the final content */
+  async #writeArchive(file: Descriptor): Promise<Content> {
+    const { dice } = this.#context;
+    let whole = dice.version([STREAMED_CELLS]);
+    await this.#kernel.write(file, bytesOf(whole), 0);
+    for (let left = 1 + dice.below(4); left > 0; left--) {
+      const { length } = cellsOf(whole);
+      const atCell = dice.pick([0, dice.below(length), length - 1, length + dice.below(2)]);
+      const patch = { atCell, content: dice.version([1, 2]), truncates: dice.chance(0.15) };
+      const change = { sizeBytes: atCell * CELL_BYTES };
+      if (patch.truncates)
+        await this.#kernel.send(file.node, { kind: "setAttributes", handle: file.handle, change });
+      await this.#kernel.write(file, bytesOf(patch.content), atCell * CELL_BYTES);
+      whole = patched(whole, patch);
+    }
+    return whole;
+  }
+
+  async #archive(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const [path, old] = [this.#newPath(), dice.pick([ABSENT, dice.version([2])])];
+    if (old !== ABSENT) await this.#files.writeFile(path, bytesOf(old), { writeType: "THROUGH" });
+    const seen = new Set([old]);
+    cluster.onStoreChange(() => seen.add(this.#stored(path)));
+    const file = await this.#kernel.open(path, WRITING);
+    const content = await this.#writeArchive(file);
+    await this.#kernel.send(file.node, {
+      kind: "setAttributes",
+      handle: null,
+      change: { mode: 0o755 },
+    });
+    await this.#perhapsWithFault(() => this.#kernel.close(file));
+    assert.equal(await this.#library.read(path), content);
+    assert.equal((await this.#files.getStatus(path)).mode, 0o755);
+    await this.#untilStored(path, content);
+    assert.deepEqual([...seen], [old, content], "the store has had a state that was never closed");
+  }
+
+  async #conflict(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const directory = this.#newPath();
+    const [path, neighbour, marker] = [
+      `${directory}/result`,
+      `${directory}/old`,
+      `${directory}/_SUCCESS`,
+    ];
+    const [ours, theirs] = [dice.version([0, 1, 8]), dice.version([2])];
+    await this.#files.writeFile(neighbour, bytesOf(dice.version([1])), { writeType: "THROUGH" });
+    const file = await this.#kernel.open(path, WRITING);
+    const { node, handle } = file;
+    await this.#kernel.write(file, bytesOf(ours), 0);
+    const conflictPath = `${directory}/.result.conflict-${(await this.#files.getStatus(path)).id}`;
+    cluster.store.set(path, theirs);
+    const fsync = async () =>
+      assert.equal(await outcomeOf(this.#kernel.send(node, { kind: "fsync", handle })), "EIO");
+    const succeed = () => outcomeOf(this.#files.writeFile(marker, ""));
+    const failJob = async () => assert.equal(await succeed(), "FAILED_PRECONDITION");
+    const calls = [fsync, failJob, () => this.#files.delete(neighbour), () => sleep(1000)];
+    await this.#kernel.send(node, { kind: "flush", handle, lockOwner: 0n });
+    await this.#perhapsWithFault(dice.pick(calls));
+    await this.#untilStored(conflictPath, ours);
+    assert.deepEqual([this.#stored(path), await this.#library.read(path)], [theirs, theirs]);
+    await fsync();
+    await failJob();
+    await this.#kernel.close(file);
+    assert.equal(await mountHost(this.#kernel).read(path), theirs);
+    const { changes } = await this.#files.admin.unfinishedInStores();
+    assert.ok(
+      changes.some(({ reason }) => reason?.includes(path) && reason.includes(conflictPath)),
+    );
+    await this.#library.rename(conflictPath, path);
+    assert.deepEqual([await succeed(), this.#stored(path)], ["ok", ours]);
+  }
+
+  async #renameDuringUpload(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const [from, to, content] = [this.#newPath(), this.#newPath(), dice.version([2, 26])];
+    cluster.slowDown(new RegExp(`${from.slice(1)}/shard`), 1000);
+    await this.#library.write(`${from}/shard`, content);
+    await sleep(dice.below(1000));
+    await this.#library.rename(from, to);
+    await this.#untilStored(`${to}/shard`, content);
+    assert.equal(this.#stored(`${from}/shard`), ABSENT);
+  }
+
+  async #cutOffWorker(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    if (dice.setup.workers === 1) return;
+    const [path, content] = [this.#newPath(), dice.version([1, 8])];
+    await this.#files.writeFile(path, bytesOf(content), { writeType: "MUST_CACHE" });
+    cluster.cutOff(
+      (await this.#files.getStatus(path)).blocks[0]?.locations[0]?.address.host ?? null,
+    );
+    await this.#files.persist(path);
+    await this.#untilStored(path, content);
+    cluster.cutOff(null);
+  }
+
+  async #emptyInbox(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const [top, mount, content] = [this.#newPath(), mountHost(this.#kernel), dice.version([1])];
+    const job = `${top}/inbox/job`;
+    const sync = () => list(this.#files, ROOT, "ALWAYS");
+    for (const take of [() => mount.rename(job, this.#newPath()), () => mount.unlink(job)]) {
+      cluster.store.set(job, content);
+      await sync();
+      await take();
+      await sync();
+      assert.deepEqual(await this.#library.list(top), ["inbox"]);
+    }
+    await this.#kernel.unlink(`${top}/inbox`, "removeDirectory");
+    await sync();
+    await this.#kernel.unlink(top, "removeDirectory");
+  }
+}
