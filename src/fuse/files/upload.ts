@@ -1,3 +1,9 @@
+/**
+ * A whole version of a file on its way to the cluster. Small writes are gathered into pieces, and
+ * one piece is sent while the next is filled.
+ * @module
+ */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import type { CreateFileOptions, FileSystem, Patch } from "../../client/file_system.ts";
 import type { Publication } from "../../client/master_options.ts";

@@ -17,8 +17,8 @@ import type {
   PersistTask,
   WorkerControl,
 } from "../leader/durability/persist_task.ts";
-import { resultOf, StagingCall } from "../leader/durability/staging_call.ts";
 import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
+import { resultOf, StagingCall } from "./staging_call.ts";
 
 /** An under store that is slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;

@@ -3,10 +3,11 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, statusName } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
-import type { Publishable } from "../../../ufs/capabilities.ts";
+import type { HeldObject, Publishable } from "../../../ufs/capabilities.ts";
+import { S3Error } from "../../../ufs/s3/s3_errors.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";
 
 /** Instructions for the worker that writes a file to the under store. */
@@ -59,6 +60,16 @@ export interface WorkerControl {
   ): Promise<PersistResult>;
   /** Whether the task's store answers a worker within some seconds. Never rejects. */
   reachesStore(worker: WorkerNetAddress, task: PersistTask): Promise<boolean>;
+}
+
+export type Put = HeldObject["put"];
+type PutFailure = Pick<S3Error, "message" | "remedy" | "code" | "http"> & {
+  readonly status: number;
+};
+
+/** The error that a worker has got for a `Put`, as if the leader had sent that itself. */
+export function storeErrorOf({ status, message, remedy, code, http }: PutFailure): S3Error {
+  return new S3Error(statusName(status), message, remedy, { code, http, text: "" });
 }
 
 export function mayBeAway(error: unknown): boolean {

@@ -2,19 +2,16 @@
  * The leader's side of a `StageFile` stream (worker/streams/persist_service.ts).
  * @module
  */
-import { ignoring, isRockpoolError, RockpoolError, statusName } from "../../../common/errors.ts";
-import { decodeReceipt, mustResend } from "../../../common/staging.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { decodeReceipt, mustResend } from "../../common/staging.ts";
 import type {
   PersistFileRequestInit,
   PersistFileResponse,
   StageFileRequestInit,
   StageFileResponse,
-} from "../../../proto/gen/rockpool_internal.ts";
-import type { BidiCall } from "../../../rpc/channel.ts";
-import type { PutOrder } from "../../../ufs/capabilities.ts";
-import { S3Error } from "../../../ufs/s3/s3_errors.ts";
-import type { Confirm } from "../../../ufs/under_file_system.ts";
-import type { PersistResult } from "./persist_task.ts";
+} from "../../proto/gen/rockpool_internal.ts";
+import type { BidiCall } from "../../rpc/channel.ts";
+import { type PersistResult, type Put, storeErrorOf } from "../leader/durability/persist_task.ts";
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
 
@@ -54,17 +51,13 @@ export class StagingCall {
     };
   }
 
-  async #put(put: PutOrder, confirm?: Confirm): Promise<string> {
+  async #put(...[put, confirm]: Parameters<Put>): Promise<string> {
     for (;;) {
       await confirm?.();
       if (this.#state === "ended") throw mustResend(`The worker that held ${put.path} is gone`);
       const { etag, failure } = await this.#ask({ put }).catch(inDoubt);
       if (etag !== undefined) return etag;
-      if (failure !== undefined)
-        throw new S3Error(statusName(failure.status), failure.message, failure.remedy, {
-          ...failure,
-          text: "",
-        });
+      if (failure !== undefined) throw storeErrorOf(failure);
     }
   }
 
