@@ -1,58 +1,39 @@
 /**
- * Keeps small files that start together in step, so that they share the journal entries of their
- * reservations and of their outcomes. A file that starts alone never waits.
+ * Lets concurrent steps of small persists end together, so that they share the journal entry that
+ * follows. A step that runs alone never waits.
  * @module
  */
 import type { Timer, Timers } from "../../../world/ports.ts";
-import { Latch } from "../../../world/waiting.ts";
 
-/** The longest wait for the others, which may be large, or have failed. */
-const LINGER_MS = 25;
+const BATCH_SIZE = 8;
+const LINGER_MS = 50;
 
-class Barrier {
-  missingCount = 0;
+export class Batches {
   readonly #timers: Timers;
-  readonly #latch = new Latch();
+  readonly #waiting: (() => void)[] = [];
+  #runningCount = 0;
   #timer: Timer | null = null;
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  arrive(): Promise<void> {
-    if (--this.missingCount > 0) this.#timer ??= this.#timers.after(LINGER_MS, () => this.#open());
-    else this.#open();
-    return this.#latch.wait();
+  /** Settles like `step`, but with its batch if its result `waits`. */
+  async join<T>(step: Promise<T>, waits: (result: T) => boolean): Promise<T> {
+    this.#runningCount += 1;
+    try {
+      const result = await step;
+      if (!waits(result)) return result;
+      this.#timer ??= this.#timers.after(LINGER_MS, () => this.#release());
+      return new Promise((resolve) => this.#waiting.push(() => resolve(result)));
+    } finally {
+      if (--this.#runningCount === 0 || this.#waiting.length >= BATCH_SIZE) this.#release();
+    }
   }
 
-  /** Those that come later wait for each other. */
-  #open(): void {
+  #release(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#latch.open();
-    if (this.missingCount > 0) this.#latch.close();
-  }
-}
-
-type Batch = { readonly staged: Barrier; readonly sent: Barrier };
-
-export class Batches {
-  readonly #timers: Timers;
-  #open: Batch | null = null;
-
-  constructor(timers: Timers) {
-    this.#timers = timers;
-  }
-
-  /** Adds a file to the batch of this turn. */
-  join(): Batch {
-    if (this.#open === null) {
-      this.#open = { staged: new Barrier(this.#timers), sent: new Barrier(this.#timers) };
-      queueMicrotask(() => {
-        this.#open = null;
-      });
-    }
-    for (const barrier of Object.values(this.#open)) barrier.missingCount += 1;
-    return this.#open;
+    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 }

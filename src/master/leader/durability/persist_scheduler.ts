@@ -32,6 +32,7 @@ import {
   mayBeAway,
   type PersistResult,
   type PersistTask,
+  type Put,
   type WorkerControl,
 } from "./persist_task.ts";
 import { StoreReach } from "./store_reach.ts";
@@ -166,7 +167,8 @@ export class PersistScheduler {
   readonly #parts: Parts;
   readonly #leadership = new LeadershipSignal();
   readonly #reach: StoreReach;
-  readonly #batches: Batches;
+  readonly #stagings: Batches;
+  readonly #puts: Batches;
   readonly #running = new Map<InodeId, Running>();
   readonly #retries = new Map<InodeId, Retry>();
   readonly #waiters = new Set<Waiter>();
@@ -197,7 +199,8 @@ export class PersistScheduler {
       ...parts,
       workers: () => new Map(this.#liveWorkers().map(({ id, address }) => [id, address])),
     });
-    this.#batches = new Batches(parts.world.timers);
+    this.#stagings = new Batches(parts.world.timers);
+    this.#puts = new Batches(parts.world.timers);
     parts.queue.attach?.(this);
   }
 
@@ -492,15 +495,17 @@ export class PersistScheduler {
   /** Has a worker stage a file. One that holds it keeps its slot until the task ends. */
   async #stage(worker: WorkerNetAddress, running: Running): Promise<PersistResult> {
     const { task, abort, obsolete } = running;
-    const batch = this.#batches.join();
+    const mayWait = () => ![...this.#waiters].some(({ fileIds }) => fileIds.includes(task.fileId));
     const staging = this.#parts.control.persistFile(worker, task, abort.signal, obsolete.signal);
-    const result = await this.#reach.watch(running, untilAborted(staging, abort.signal));
+    const result = await this.#stagings.join(
+      this.#reach.watch(running, untilAborted(staging, abort.signal)),
+      ({ staged }) => staged?.kind === "held" && mayWait(),
+    );
     const held = result.staged?.kind === "held" ? result.staged : null;
     running.isWriting = held !== null;
     if (held === null) return result;
-    await batch.staged.arrive();
-    const put: typeof held.put = (...order) =>
-      this.#reach.watch(running, held.put(...order)).finally(() => batch.sent.arrive());
+    const put: Put = (...order) =>
+      this.#puts.join(this.#reach.watch(running, held.put(...order)), mayWait);
     return { ...result, staged: { ...held, put } };
   }
 
