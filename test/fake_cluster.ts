@@ -41,8 +41,6 @@ export class FakeWorker {
   cacheFailure: RockpoolError | null = null;
   readonly reads: ReadRequest[] = [];
   readonly cached: bigint[] = [];
-  /** Where it was told to fetch them from. */
-  readonly cacheSources: (string | undefined)[] = [];
   port = 0;
   /** Number of writes of which bytes have come. */
   begunWrites = 0;
@@ -118,7 +116,6 @@ export class FakeWorker {
         unary(shapes.Cache, (request) => {
           if (this.cacheFailure !== null) throw this.cacheFailure;
           this.cached.push(request.blockId ?? -1n);
-          this.cacheSources.push(request.sourceHost);
           return {};
         }),
       ],

@@ -62,6 +62,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "worker/store": [...BASE, "worker/api"],
   "worker/masters": [...BASE, "rpc", "worker/api", "worker/store"],
   "worker/fetch": [...BASE, "ufs", "worker/api", "worker/store"],
+  "worker/peers": [...BASE, "rpc", "worker"],
   "worker/readers": [...BASE, "rpc", "h2", "worker"],
   "worker/streams": [...BASE, "rpc", "ufs", "worker"],
   worker: [...BASE, "rpc", "ufs", "worker"],

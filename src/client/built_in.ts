@@ -21,6 +21,7 @@ export const BUILT_IN = {
   persistsOnRename: false,
   persistWaitMs: 0,
   mayOverflow: false,
+  cachesPassively: true,
 } as const satisfies Defaults;
 /** The masters know theirs of how old an answer may be. */
 export type Defaults = Readonly<Required<Omit<DefaultsAtPath, "syncIntervalMs">>>;

@@ -70,6 +70,7 @@ export function typedDefaults(properties: Lookup): DefaultsAtPath {
     replicationMin: read("alluxio.user.file.replication.min", integerOf),
     replicationMax: read("alluxio.user.file.replication.max", integerOf),
     replicationDurable: read("alluxio.user.file.replication.durable", integerOf),
+    cachesPassively: read("alluxio.user.file.passive.cache.enabled", booleanOf),
     persistsOnRename: read("alluxio.user.file.persist.on.rename", booleanOf),
     persistWaitMs: read("alluxio.user.file.persistence.initial.wait.time", parseDurationMs),
     mayOverflow: read("alluxio.user.file.ufs.tier.enabled", booleanOf),

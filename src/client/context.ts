@@ -9,13 +9,13 @@ import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
 import type { RetryListener } from "../rpc/master_channel.ts";
+import type { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import type { Random } from "../world/ports.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, Patience } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
 import type { Locality, WorkerView } from "./workers/block_policy.ts";
-import type { WorkerLiveness } from "./workers/worker_liveness.ts";
 import type { ReplayMemory } from "./write/replay_memory.ts";
 
 export const DEFAULT_PATIENCE: Patience = {
@@ -37,7 +37,7 @@ export type ClientContext = {
   /** Absent: blocks of this host come by the worker's streams, too. */
   readonly localBlocks?: LocalBlockPort;
   readonly workers: WorkerDirectory;
-  readonly liveness: WorkerLiveness;
+  readonly liveness: WorkerLiveness<WorkerNetAddress>;
   readonly here: Locality;
   readonly random: Random;
   readonly patience: Patience;
@@ -58,6 +58,8 @@ export type ClientContext = {
   readonly user: string;
   /** Called when all workers have failed a read or a write, and are tried again. */
   readonly onRetry?: RetryListener | undefined;
+  /** Whether reads at a path go through the worker of this host, which keeps extra replicas. */
+  cachesPassively(path: string, signal: Signal): Promise<boolean>;
   /** Registers background work. Only `close()` waits for it, for a moment. Errors are ignored. */
   inBackground(work: Promise<unknown>): void;
 };
@@ -82,6 +84,11 @@ export class WorkerDirectory {
   constructor(master: MasterClient, isWanted: (address: WorkerNetAddress) => boolean = () => true) {
     this.#master = master;
     this.#isWanted = isWanted;
+  }
+
+  /** Whether the last list had exactly one worker. */
+  get isSingle(): boolean {
+    return this.#list.length === 1;
   }
 
   async list(signal: Signal): Promise<readonly WorkerView[]> {

@@ -157,6 +157,7 @@ export function workerStatusOf(wire: WorkerInfo): WorkerStatus {
     state,
     lastContactSeconds: wire.lastContactSec ?? 0,
     startedMs: wire.startTimeMs ?? 0,
+    ...(wire.placementId !== undefined && { placementId: wire.placementId }),
     capacityBytes: wire.capacityBytes ?? 0,
     usedBytes: wire.usedBytes ?? 0,
     capacityBytesOnTiers: wire.capacityBytesOnTiers ?? new Map(),

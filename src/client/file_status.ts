@@ -90,6 +90,8 @@ export type WorkerStatus = {
   readonly state: string;
   readonly lastContactSeconds: number;
   readonly startedMs: number;
+  /** The id by which it owns blocks. It stays with its disks, while `id` follows its address. */
+  readonly placementId?: bigint;
   readonly capacityBytes: number;
   readonly usedBytes: number;
   readonly capacityBytesOnTiers: ReadonlyMap<string, number>;

@@ -235,15 +235,14 @@ test("a file that only the under store has is read, and the worker decides what 
   );
 });
 
-test("the local worker is asked to copy a block from where its holder can be reached", async () => {
+test("no block is read through a local worker of 0.4.0, which would fetch it again", async () => {
   const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { hostName: "w1" });
   await files.writeFile("/f", "hello", { writeType: "CACHE_THROUGH" });
   const [w1, w2] = [cluster.worker("w1"), cluster.worker("w2")];
   for (const [id, bytes] of w1.blocks) w2.blocks.set(id, bytes);
   w1.blocks.clear();
   await files.readFile("/f");
-  await until(() => w1.cached.length === 1);
-  assert.deepEqual(w1.cacheSources, [w2.address.containerHost]);
+  assert.deepEqual([w1.reads.length, w2.reads.length], [0, 1]);
 });
 
 test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the message names block and file", async () => {

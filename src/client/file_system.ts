@@ -23,6 +23,7 @@ import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.t
 import { parsePath } from "../common/path.ts";
 import { Semaphore, Semaphores } from "../common/semaphore.ts";
 import type { Credentials } from "../rpc/channel.ts";
+import { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { ClusterAdmin } from "./admin/cluster_admin.ts";
 import { LoadJobs } from "./admin/load_jobs.ts";
@@ -75,7 +76,7 @@ import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
 import { prefetch } from "./read/prefetch.ts";
 import type { Guard } from "./session/guard.ts";
 import { Sessions } from "./session/sessions.ts";
-import { WorkerLiveness } from "./workers/worker_liveness.ts";
+import { addressKey } from "./workers/block_policy.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
 import { writeTypeWith } from "./write/encrypted_writes.ts";
@@ -214,7 +215,7 @@ export class FileSystem {
       workerPort,
       ...(options.localBlocks === undefined ? {} : { localBlocks: options.localBlocks }),
       workers: new WorkerDirectory(master),
-      liveness: new WorkerLiveness((address) => workerPort.ping(address)),
+      liveness: new WorkerLiveness(addressKey, (address) => workerPort.ping(address)),
       here,
       random,
       patience: { ...DEFAULT_PATIENCE, ...options.patience },
@@ -224,6 +225,8 @@ export class FileSystem {
       readTurns: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
+      cachesPassively: async (path, signal) =>
+        (await files.#defaultsAt(path, signal)).cachesPassively,
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
         const settled = work.catch(() => undefined);
@@ -240,12 +243,13 @@ export class FileSystem {
       ...(umask === undefined ? {} : { umask }),
     };
     const cluster = options.clusterDefaults === true ? new ClusterDefaults(master) : null;
-    return new FileSystem(context, { given, cluster }, background, {
+    const files: FileSystem = new FileSystem(context, { given, cluster }, background, {
       admin: new ClusterAdmin(masterPort, workerPort),
       loadJobs: new LoadJobs(masterPort),
       tokens: new LoginTokens(masterPort),
       sessions: new Sessions(masterPort, defaults?.syncIntervalMs),
     });
+    return files;
   }
 
   /** The connection's options, then the masters' defaults for the path, then the built-in ones. */

@@ -269,6 +269,8 @@ export type DefaultsAtPath = {
   readonly replicationDurable?: number;
   readonly ttlMs?: number;
   readonly ttlAction?: TtlAction;
+  /** Whether the worker of this host keeps extra replicas of what is read from other hosts. */
+  readonly cachesPassively?: boolean;
   /** A rename persists files that are only in the cache. */
   readonly persistsOnRename?: boolean;
   /**

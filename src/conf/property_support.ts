@@ -38,7 +38,6 @@ export type Standing =
 const FOR_OTHER_CLIENTS: ReadonlySet<string> = new Set(
   [
     UserKeys.metadataLoadType,
-    UserKeys.passiveCacheEnabled,
     UserKeys.includeOperationId,
     UserKeys.writeTier,
     UserKeys.writeInitMaxDuration,

@@ -101,7 +101,7 @@ export const WorkerKeys = {
   ),
   fetchMemory: keySpec("rockpool.worker.fetch.memory", FETCH_MEMORY, "256MB", {
     scope: "WORKER",
-    doc: "Memory for all ranges that are being read from under stores; half of it may be read-ahead",
+    doc: "Memory for all ranges that are being read from peers and under stores; half of it may be read-ahead",
   }),
   fetchConcurrency: keySpec(
     "rockpool.worker.fetch.concurrency",
@@ -131,6 +131,10 @@ export const WorkerKeys = {
   isRelayed: keySpec("rockpool.worker.fetch.relay.enabled", BOOLEAN, "true", {
     scope: "WORKER",
     doc: "Whether cold reads of Java clients are relayed to the one worker that owns their block",
+  }),
+  handoverRate: keySpec("rockpool.worker.handover.rate", DATASIZE, "100MB", {
+    scope: "WORKER",
+    doc: "Bytes a second that a joining worker gets from its peers, and a leaving one gives them; 0: none",
   }),
   lrfuStep: keySpec(
     "alluxio.worker.block.annotator.lrfu.step.factor",

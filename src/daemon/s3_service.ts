@@ -51,7 +51,10 @@ export function clientOf(
   const isAlwaysCompared = configuration.get(UserKeys.metadataSyncInterval) === 0;
   return new LazyClient(configuration, user, {
     ...options,
-    defaults: isAlwaysCompared ? { syncIntervalMs: 0 } : {},
+    defaults: {
+      ...(isAlwaysCompared && { syncIntervalMs: 0 }),
+      ...(!configuration.get(UserKeys.passiveCacheEnabled) && { cachesPassively: false }),
+    },
     callTimeoutMs: CALL_TIMEOUT_MS,
     comparesWithStore: false, // the gateway compares when it looks at an object
     writeType: configuration.get(S3Keys.s3WriteType),

@@ -9,12 +9,13 @@
 import { RockpoolError } from "../common/errors.ts";
 import type { ReadRequestInit, ReadResponse } from "../proto/gen/block_worker.ts";
 import type { BidiCall } from "./channel.ts";
+import type { ReadMessageInit } from "./read_messages.ts";
 
 /** Time to wait for the worker's end of the call, which follows the last byte at once. */
 const END_MS = 1000;
 
 export type ChunksOptions = {
-  readonly request: ReadRequestInit & { readonly offset: number; readonly length: number };
+  readonly request: ReadMessageInit & { readonly offset: number; readonly length: number };
   /** "host:port" of the worker. */
   readonly from: string;
   /** Waits for an answer, and throws when that takes too long. */

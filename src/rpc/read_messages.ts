@@ -6,20 +6,22 @@
  * @module
  */
 import { BlockWorker, ReadRequest, type ReadRequestInit } from "../proto/gen/block_worker.ts";
-import { ReadRequestExtra } from "../proto/gen/rockpool_internal.ts";
+import { ReadRequestExtra, type ReadRequestExtraInit } from "../proto/gen/rockpool_internal.ts";
 import type { MethodShape } from "./service.ts";
 
 export type ReadMessage = ReadRequest & ReadRequestExtra;
+export type ReadMessageInit = ReadRequestInit & ReadRequestExtraInit;
 
 const { ReadBlock } = BlockWorker.methods;
 const OURS = ReadRequestExtra.encode({ knowsRefusals: true });
 
-/** ReadBlock as our clients call it. */
+/** ReadBlock as our clients and workers call it. */
 export const readBlockCall = {
   ...ReadBlock,
   request: {
     ...ReadBlock.request,
-    encode: (request: ReadRequestInit) => Buffer.concat([ReadRequest.encode(request), OURS]),
+    encode: (request: ReadMessageInit) =>
+      Buffer.concat([ReadRequest.encode(request), ReadRequestExtra.encode(request), OURS]),
   },
 };
 

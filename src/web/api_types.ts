@@ -160,6 +160,8 @@ export type WorkerStatus = ProcessStatus & {
   readonly activeWrites: number;
   /** Files that the worker writes to the under store for the masters. */
   readonly activePersists: number;
+  /** Set while a decommissioned worker hands its blocks over. */
+  readonly isHandingOver?: true;
   /** Address of the first master's web port. */
   readonly masterWeb: { readonly host: string; readonly port: number } | null;
 };

@@ -178,8 +178,9 @@ async function reply(request: WebRequest, source: WorkerSource): Promise<WebRepl
       case `${API}info`:
         return info(source);
       case `${API}operations`: {
-        const { activeReads, activeWrites, activePersists } = source.status();
-        return apiJson({ operationCount: activeReads + activeWrites + activePersists });
+        const { activeReads, activeWrites, activePersists, isHandingOver } = source.status();
+        const operationCount = activeReads + activeWrites + activePersists;
+        return apiJson({ operationCount, ...(isHandingOver && { isHandingOver }) });
       }
       case `${API}webui_init`:
         return init(source);

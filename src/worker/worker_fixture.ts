@@ -301,6 +301,8 @@ const FETCH = {
   concurrency: 48,
   fillsBlocks: false,
   isRelayed: true,
+  keepsRelayed: false,
+  handoverBytesPerSecond: 0,
 };
 
 export type Fixture = {

@@ -16,6 +16,7 @@ import { CrcJoiner } from "../kernels/crc_combine.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { SlotPool } from "../kernels/slot_pool.ts";
 import type { MetricInit, WorkerNetAddress } from "../proto/gen/common.ts";
+import { Routing } from "../proto/gen/rockpool_internal.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { openChannel } from "../rpc/channel.ts";
@@ -29,7 +30,7 @@ import type { ServerTls } from "../tls/door.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
 import type { World } from "../world/ports.ts";
 import { ReadMeter } from "./api/read_meter.ts";
-import type { WorkerEvent } from "./api/worker_api.ts";
+import type { BlockAddress, WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";
 import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
@@ -40,9 +41,16 @@ import { HomeCluster } from "./masters/home_cluster.ts";
 import { Leader } from "./masters/leader.ts";
 import { MasterLink, type MasterLinkOptions } from "./masters/master_link.ts";
 import { type MasterAddress, type MasterStatus, MasterSync } from "./masters/master_sync.ts";
+import { PlacementId } from "./masters/placement_id.ts";
 import { ServiceState } from "./masters/service_state.ts";
 import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
 import { fileMetrics, workerMetrics } from "./masters/worker_metrics.ts";
+import { Handover } from "./peers/handover.ts";
+import { Members } from "./peers/members.ts";
+import { workerPeersTable } from "./peers/peer_service.ts";
+import { Peers } from "./peers/peers.ts";
+import { Router } from "./peers/router.ts";
+import { Sources } from "./peers/sources.ts";
 import { leaseTable } from "./readers/lease_service.ts";
 import { type ReaderEvent, type ReaderOptions, ReaderPool } from "./readers/reader_pool.ts";
 import { BlockStore } from "./store/block_store.ts";
@@ -50,7 +58,6 @@ import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_s
 import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/eviction/file_states.ts";
 import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
-import { BlockOwners } from "./streams/block_owners.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
 import { FramePool } from "./streams/chunk_codec.ts";
 import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
@@ -65,7 +72,6 @@ import { Drain } from "./streams/drain.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
-import { Peers } from "./streams/peers.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { prefetchTable } from "./streams/prefetch_service.ts";
 import { Receipts } from "./streams/receipts.ts";
@@ -95,6 +101,10 @@ export type WorkerOptions = {
     readonly prefetchesFiles?: boolean;
     /** Whether cold reads of Alluxio's clients are relayed to the owner of their block. */
     readonly isRelayed: boolean;
+    /** Whether such reads leave an extra replica here. */
+    readonly keepsRelayed: boolean;
+    /** The rate at which blocks go to their new owners; 0: none does. */
+    readonly handoverBytesPerSecond: number;
   };
   readonly masters: readonly MasterAddress[];
   /**
@@ -167,6 +177,8 @@ export type WorkerStatus = {
   readonly blockCount: number;
   readonly masters: readonly MasterStatus[];
   readonly counters: Readonly<WorkerCounters>;
+  /** Whether it is decommissioned, and still hands its blocks over. */
+  readonly isHandingOver: boolean;
   readonly freeSlots: number;
   readonly slotCount: number;
 };
@@ -341,23 +353,31 @@ async function open(
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);
+  const self = () => ({
+    host: options.containerHostname || options.hostname,
+    port: address.dataPort ?? 0,
+  });
+  const isOwn = ({ host, port }: BlockAddress) =>
+    port === address.dataPort && (host === address.host || host === address.containerHost);
+  const members = new Members({ calls: leaderCalls, clock, timers, isOwn });
+  const router = new Router({
+    members,
+    clock,
+    alluxioRouting: alluxioRoutingOf(options),
+    layoutOf: (id) => storeFiles.layoutOf(id),
+  });
   const fetcher = new Fetcher({
     store,
     clock,
     timers,
     onEvent,
     limits: options.fetch,
-    files: storeFiles,
+    sources: new Sources({ ...shared, leader, timers, self, isOwn }),
+    nextOf: (block) => router.next(block),
     commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
   const persister = new Persister({ ...shared, leader, fetcher, files });
-  const isOwn = (other: { readonly host: string; readonly port: number }) =>
-    other.port === address.dataPort &&
-    (other.host === address.host || other.host === address.containerHost);
-  const owners = options.fetch.isRelayed
-    ? new BlockOwners({ calls: leaderCalls, clock, timers, isOwn })
-    : null;
   const readers = readerPoolOf(options, deps);
   const server = await openServer(options, deps, requestMemory, readers);
   if (readers !== undefined)
@@ -372,7 +392,7 @@ async function open(
       frames,
       timers,
       fetcher,
-      owners,
+      router,
       jobs,
       persister,
       isOwn,
@@ -386,9 +406,20 @@ async function open(
     await confirm();
     return sync?.status().every(({ state }) => state === "registered") === true;
   };
-  server.addService(prefetchTable({ access, fetcher, leader, takesHints, report }));
+  server.addService(prefetchTable({ access, fetcher, router, leader, takesHints, report }));
   const joiner = new CrcJoiner();
-  const standing = new ServiceState(foldersOf(options), timers, confirm);
+  const standing = new ServiceState(foldersOf(options), timers, () =>
+    confirm().then(() => handover.noteStanding()),
+  );
+  const isDecommissioned = () => standing.isDecommissioned || drain.hasBegun;
+  const handover: Handover = new Handover({
+    ...{ store, members, peers, clock, timers, self, onEvent },
+    bytesPerSecond: options.fetch.handoverBytesPerSecond,
+    isDecommissioned: () => standing.isDecommissioned,
+  });
+  server.addService(
+    workerPeersTable({ store, fetcher, members, clock, isLeaving: isDecommissioned }),
+  );
   const place = () => ({
     host: address.host ?? "",
     containerHost: address.containerHost ?? "",
@@ -410,14 +441,16 @@ async function open(
     ...fileMetrics(reads.window()),
     ...(deps.storeMetrics?.() ?? []),
   ];
-  const isDecommissioned = () => standing.isDecommissioned || drain.hasBegun;
   sync = syncWith(
-    { ...options, metrics, isDecommissioned },
+    { ...options, metrics, isDecommissioned, placementId: new PlacementId(foldersOf(options)) },
     { leader, store, home, world, onEvent },
     address,
   );
   // A registration replaces what the masters know, so it needs the whole list.
-  void store.recovery.listed.then(() => sync.start());
+  void store.recovery.listed.then(() => {
+    sync.start();
+    return handover.run();
+  });
   const foundBlocks = new FoundBlockCheck({
     ...{ store, calls: leaderCalls, files: ownFiles, timers, onEvent },
   });
@@ -437,10 +470,11 @@ async function open(
       blockCount: store.blockCount,
       masters: sync.status(),
       counters: { ...counters },
+      isHandingOver: handover.isPending,
       freeSlots: slots.freeCount,
       slotCount: slots.slotCount - REQUEST_SLOTS,
     }),
-    drain: (signal) => drain.run(signal),
+    drain: (signal) => drain.run(signal).then(() => handover.beforeStop(signal)),
     holderOf: (hash) => holders.find(hash),
     openBlock(blockId) {
       const onRead = (lengthBytes: number) => {
@@ -455,6 +489,7 @@ async function open(
         .filter((id) => !isPartialId(id))
         .map((id) => ({ id, lengthBytes: store.lengthOf(id) ?? 0 })),
     async stop() {
+      handover.stop();
       // The masters are told first, so that they send clients to other workers while running calls
       // finish here.
       await Promise.all([masters.close(), sync.leave()]);
@@ -472,8 +507,13 @@ async function open(
   };
 }
 
+function alluxioRoutingOf({ fetch }: WorkerOptions): Routing {
+  if (!fetch.isRelayed) return Routing.DIRECT;
+  return fetch.keepsRelayed ? Routing.COPY : Routing.FORWARD;
+}
+
 function syncWith(
-  options: WorkerOptions & Pick<MasterLinkOptions, "metrics" | "isDecommissioned">,
+  options: WorkerOptions & Pick<MasterLinkOptions, "metrics" | "isDecommissioned" | "placementId">,
   deps: {
     readonly leader: Leader;
     readonly store: BlockStore;

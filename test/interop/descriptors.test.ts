@@ -96,6 +96,8 @@ function ownerOf(line: string): string {
 const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.BlockHeartbeatPOptions 1000 isDecommissioned optional bool -",
   "field alluxio.grpc.block.RegisterWorkerPOptions 1000 isDecommissioned optional bool -",
+  "field alluxio.grpc.block.RegisterWorkerPOptions 1001 placementId optional int64 -",
+  "field alluxio.grpc.block.WorkerInfo 1000 placementId optional int64 -",
   "field alluxio.grpc.meta.BackupPOptions 1000 isForAlluxio optional bool -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1000 writtenFileId optional int64 -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1002 ageMs optional int64 -",

@@ -1,6 +1,8 @@
 /**
  * Reads a range of a block, from one worker after another if necessary.
  *
+ * A stored block is read through the worker of this host, which keeps an extra replica.
+ *
  * A worker sends chunks ahead, up to the window of its connection, so a slow reader is not flooded.
  * If a worker fails, stalls or ends early, the next one continues at the same byte.
  *
@@ -13,17 +15,26 @@ import { isRockpoolError, RockpoolError, type StatusName } from "../../common/er
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { invariant } from "../../common/invariant.ts";
 import { orNull } from "../../common/or_null.ts";
+import { byOwnership } from "../../common/placement.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import { isDamagedInStore } from "../../common/store_damage.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import { blockChunks, type ChunksOptions, shortRange } from "../../rpc/block_chunks.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
+import { CHECK_MS } from "../../rpc/worker_liveness.ts";
 import { type ClientContext, cancelled, pause, throwIfAborted, within } from "../context.ts";
-import type { FileStatus, ReadType } from "../file_status.ts";
+import type { BlockLocation, FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
-import { addressKey, connectHost, type ReadSource, readSources } from "../workers/block_policy.ts";
-import { CHECK_MS } from "../workers/worker_liveness.ts";
+import {
+  addressKey,
+  isLocal,
+  localRelay,
+  type ReadSource,
+  readSources,
+  type WorkerView,
+} from "../workers/block_policy.ts";
 import { HedgedRead } from "./hedged_read.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -32,6 +43,8 @@ const CHUNK_BYTES = 1024 * 1024;
  * cannot fill it; further ones request one chunk at a time.
  */
 const SENDING_AHEAD_MAX = 24;
+/** Blocks that are opened ahead leave the other windows to blocks that are being read. */
+const STARTING_EARLY_MAX = 16;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */
 const LOCAL_BYTES_MIN = 1024 * 1024;
 /** Pauses between two rounds over all workers. The pause doubles up to the maximum. */
@@ -49,7 +62,6 @@ const GONE_MS = 700;
 const NOWHERE_MS = 2500;
 /** Time without a chunk after which a worker that answers pings counts as slow. */
 const SLOW_MS = 1500;
-const CACHE_CALL_MS = 5000;
 /** Errors that every worker would return. */
 const FINAL: ReadonlySet<StatusName> = new Set([
   "INVALID_ARGUMENT",
@@ -66,9 +78,11 @@ export type BlockRange = {
   readonly lengthBytes: number;
 };
 
-type OpenedSource = ReadSource & { readonly isFromDisk: boolean };
+type Source = ReadSource & { readonly routing?: Routing; readonly sourceId?: bigint | undefined };
+type OpenedSource = Source & { readonly isFromDisk: boolean };
 
 const keyOf = ({ address }: ReadSource) => addressKey(address);
+const isRelay = ({ routing, isHolder }: Source) => routing === Routing.COPY && !isHolder;
 
 type BlockReadOptions = {
   readonly readType: ReadType;
@@ -178,7 +192,7 @@ export class BlockReader {
   #doneBytes = 0;
   #progressMs = 0;
   #hasHedgedSlow = false;
-  #known: readonly ReadSource[] = [];
+  #known: readonly Source[] = [];
   /** False while `#known` is that of the file's status, which leaves out silent holders. */
   #isRefreshed = false;
   #lookAgainMs = 0;
@@ -198,21 +212,46 @@ export class BlockReader {
     this.#ufs = ufsOptions(file, range, options.readType, context.user);
   }
 
+  get lengthBytes(): number {
+    return this.#range.lengthBytes;
+  }
+
+  /** Not if the block is on this host, or on the only worker, which reads ahead by itself. */
+  get gainsByStartingEarly(): boolean {
+    const { workers, here } = this.#context;
+    return !workers.isSingle && !this.#locations.some(({ address }) => isLocal(address, here));
+  }
+
+  /** Takes a window for a `read` that begins now, and then pauses. False if they are scarce. */
+  reserveWindow(): boolean {
+    const { sendingAhead } = this.#context;
+    if (sendingAhead.size < STARTING_EARLY_MAX) sendingAhead.add(this);
+    return sendingAhead.has(this);
+  }
+
+  get #locations(): readonly BlockLocation[] {
+    return this.#file.blocks.find(({ id }) => id === this.#range.id)?.locations ?? [];
+  }
+
   async *read(): AsyncGenerator<Uint8Array, void, undefined> {
     let pauseMs = ROUND_PAUSE_MIN_MS;
     this.#progressMs = performance.now();
-    this.#known = await this.#sources(false);
-    while (!this.#isDone) {
-      const doneBefore = this.#doneBytes;
-      yield* this.#round();
-      if (this.#isDone) return;
-      if (this.#doneBytes > doneBefore) pauseMs = ROUND_PAUSE_MIN_MS;
-      await this.#beforeNextRound(this.#known.length, pauseMs);
-      pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
-      this.#failed.clear();
-      await this.#refresh().catch(async (error: unknown) => {
-        throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
-      });
+    try {
+      this.#known = await this.#sources(false);
+      while (!this.#isDone) {
+        const doneBefore = this.#doneBytes;
+        yield* this.#round();
+        if (this.#isDone) return;
+        if (this.#doneBytes > doneBefore) pauseMs = ROUND_PAUSE_MIN_MS;
+        await this.#beforeNextRound(this.#known.length, pauseMs);
+        pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
+        this.#failed.clear();
+        await this.#refresh().catch(async (error: unknown) => {
+          throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
+        });
+      }
+    } finally {
+      this.#context.sendingAhead.delete(this);
     }
   }
 
@@ -221,14 +260,12 @@ export class BlockReader {
    * many, so it is first read without the cost of hedging, unless it has a second replica.
    */
   async readAll(): Promise<Uint8Array[]> {
-    const sources = await this.#sources(false);
-    const [source, second] = this.#context.liveness.responsive(sources);
-    if (this.#file.isLeased === true && source !== undefined && second?.isHolder !== true)
+    this.#known = await this.#sources(false);
+    const [source, second] = this.#context.liveness.responsive(this.#known);
+    const isHedged = second?.isHolder === true && source?.routing !== Routing.COPY;
+    if (this.#file.isLeased === true && source !== undefined && !isHedged)
       try {
-        const chunks = await this.#readAllFrom(source.address);
-        this.#doneBytes = this.#range.lengthBytes;
-        this.#askToCache(source, sources);
-        return chunks;
+        return await this.#readAllFrom(source);
       } catch (error) {
         this.#leave({ isFromDisk: false, ...source }, error, []);
       }
@@ -237,9 +274,10 @@ export class BlockReader {
     return chunks;
   }
 
-  #readAllFrom(address: WorkerNetAddress): Promise<Uint8Array[]> {
+  #readAllFrom(source: Source): Promise<Uint8Array[]> {
+    const { address } = source;
     const { workerPort, liveness, patience } = this.#context;
-    const request = this.#request(this.#range.startBytes, this.#range.lengthBytes);
+    const request = this.#request(source, this.#range.startBytes, this.#range.lengthBytes);
     const opening = workerPort.bidi(address, readBlockCall, null, patience.streamStallMs);
     const reading = opening.then((call) =>
       shortRange(call, { request, from: addressKey(address) }),
@@ -260,9 +298,8 @@ export class BlockReader {
         if (streams.sources.length === 0 && !this.#open(streams, this.#known)) return;
         const event = await streams.next(CHECK_MS);
         if (event === null) this.#hedge(streams);
-        else if (event.kind === "end") this.#askToCache(event.source, this.#known);
         else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
-        else {
+        else if (event.kind === "bytes") {
           this.#doneBytes += event.bytes.length;
           invariant(
             this.#doneBytes <= this.#range.lengthBytes,
@@ -273,13 +310,12 @@ export class BlockReader {
         }
       }
     } finally {
-      this.#context.sendingAhead.delete(this);
       streams.close();
     }
   }
 
   /** Opens a stream from the best unused source. @returns false when there is none */
-  #open(streams: HedgedRead<OpenedSource>, sources: readonly ReadSource[]): boolean {
+  #open(streams: HedgedRead<OpenedSource>, sources: readonly Source[]): boolean {
     const used = new Set([...this.#failed, ...streams.sources.map(keyOf)]);
     const unused = sources.filter((one) => !used.has(keyOf(one)));
     const source = this.#context.liveness.responsive(unused)[0] ?? unused[0];
@@ -289,6 +325,7 @@ export class BlockReader {
     const isFromDisk = this.#isReadHere(source, restBytes);
     const takesRest = isFromDisk || restBytes <= CHUNK_BYTES || this.#maySendAhead();
     const request = this.#request(
+      source,
       startBytes + this.#doneBytes,
       takesRest ? restBytes : CHUNK_BYTES,
     );
@@ -315,6 +352,8 @@ export class BlockReader {
     } else if (areSilent) {
       if (!this.#open(streams, this.#known)) void this.#lookForMore();
     } else if (!this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS) {
+      // A relay shares this host's link, and chooses among the peers by itself.
+      if (streams.sources.some(isRelay)) return;
       const holders = this.#known.filter(({ isHolder }) => isHolder);
       this.#hasHedgedSlow = this.#open(streams, holders);
     }
@@ -360,7 +399,7 @@ export class BlockReader {
     return isOffered && isHolder && isLocal && lengthBytes >= LOCAL_BYTES_MIN;
   }
 
-  #request(offset: number, length: number) {
+  #request({ routing, sourceId }: Source, offset: number, length: number) {
     return {
       blockId: this.#range.id,
       offset,
@@ -368,23 +407,53 @@ export class BlockReader {
       promote: this.#readType === "CACHE_PROMOTE",
       chunkSize: CHUNK_BYTES,
       openUfsBlockOptions: this.#ufs,
+      routing,
+      sourceId,
     };
   }
 
-  async #sources(isRefresh: boolean): Promise<readonly ReadSource[]> {
+  async #sources(isRefresh: boolean): Promise<readonly Source[]> {
     const { master, workers, here, random } = this.#context;
     const { id } = this.#range;
     if (isRefresh) workers.invalidate();
-    const known = this.#file.blocks.find((block) => block.id === id)?.locations ?? [];
     const now = isRefresh ? await master.blockInfo(id, this.#signal) : null;
-    const locations = now?.locations ?? known;
+    const locations = now?.locations ?? this.#locations;
     this.#isRestarting ||= now?.isRestarting === true;
     this.#hasHope ||= this.#isRestarting;
     const isInUfs = this.#ufs !== undefined;
-    return readSources(
+    const all = isInUfs ? await workers.list(this.#signal) : [];
+    const sources = readSources(
       { id, holders: locations.map((location) => location.address) },
-      { workers: isInUfs ? await workers.list(this.#signal) : [], here, isInUfs, random },
+      { workers: all, here, isInUfs, random },
     );
+    const isRouted = isInUfs && !isRefresh && this.#lastFailure === null;
+    return isRouted && this.#readType !== "NO_CACHE"
+      ? this.#routed(sources, all, locations)
+      : sources;
+  }
+
+  /**
+   * The first source gets missing bytes from its peers. The others are asked after a failure, so
+   * they do not try the same peers again.
+   */
+  async #routed(
+    sources: readonly Source[],
+    workers: readonly WorkerView[],
+    locations: readonly BlockLocation[],
+  ): Promise<readonly Source[]> {
+    const { here, cachesPassively } = this.#context;
+    const { id } = this.#range;
+    const [best] = sources;
+    if (best === undefined) return sources;
+    const address = localRelay({ id, best }, workers, here);
+    if (address === null || !(await cachesPassively(this.#file.path, this.#signal)))
+      return sources.with(0, { routing: Routing.FORWARD, ...best });
+    const [owner] = byOwnership(id, workers);
+    const isAtOwner = locations.some(({ workerId }) => workerId === owner?.id);
+    const holder = isAtOwner ? undefined : locations.find((one) => !isLocal(one.address, here));
+    const local = best.isLocal ? best : { address, isHolder: false, isLocal: true };
+    const others = sources.filter((one) => keyOf(one) !== addressKey(address));
+    return [{ routing: Routing.COPY, sourceId: holder?.workerId, ...local }, ...others];
   }
 
   /** @param open the sources whose streams go on */
@@ -398,7 +467,8 @@ export class BlockReader {
     }
     if (!(error instanceof RockpoolError)) throw error;
     // A cached copy may still come, whatever has become of the file in the under store.
-    if (FINAL.has(error.status) && !open.some(({ isHolder }) => isHolder)) throw error;
+    const left = isRelay(source) ? this.#known : open;
+    if (FINAL.has(error.status) && !left.some(({ isHolder }) => isHolder)) throw error;
     this.#lastFailure = error;
     if (error.status !== "DATA_LOSS" && error.status !== "NOT_FOUND") this.#hasHope = true;
     this.#failed.add(addressKey(source.address));
@@ -528,29 +598,6 @@ export class BlockReader {
             `file had replaced another one, \`fs rm -U --alluxioOnly ${path}\` brings that one back`
         : "Start a worker, and see that the under store answers",
       { cause },
-    );
-  }
-
-  /** Passive caching: asks the local worker to copy a block that another host has served. */
-  #askToCache(source: ReadSource, sources: readonly ReadSource[]): void {
-    if (!this.#isDone || this.#readType === "NO_CACHE" || source.isLocal) return;
-    const target = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
-    if (target === undefined || target.isHolder) return;
-    const { id, blockLengthBytes } = this.#range;
-    this.#context.inBackground(
-      this.#context.workerPort.unary(
-        target.address,
-        BlockWorker.methods.Cache,
-        {
-          blockId: id,
-          sourceHost: connectHost(source.address),
-          sourcePort: source.address.dataPort,
-          openUfsBlockOptions: this.#ufs ?? {},
-          length: blockLengthBytes,
-          async: true,
-        },
-        CACHE_CALL_MS,
-      ),
     );
   }
 }

@@ -10,6 +10,7 @@ import { type ClientContext, throwIfAborted } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { BlockReader } from "./block_read.ts";
+import { BlockSequence, type ReaderAt } from "./block_sequence.ts";
 
 export type ReadRange = {
   /** First byte; 0 when left out. */
@@ -118,19 +119,18 @@ export class OpenedFile {
     mayPause = true,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { signal = null, reusesMemory = false } = range;
-    for (let at = start; at < end; ) {
-      throwIfAborted(signal);
-      const { reader, lengthBytes } = this.#blockAt(status, at, end, {
-        signal,
-        reusesMemory,
-        mayPause,
-      });
-      for await (const bytes of reader.read()) {
-        if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
-        this.#hasGiven = true;
-        yield bytes;
-      }
-      at += lengthBytes;
+    if (start >= end) return;
+    throwIfAborted(signal);
+    const readerAt: ReaderAt = (at, signal) =>
+      this.#blockAt(status, at, end, { signal, reusesMemory, mayPause });
+    const isInOneBlock = (start % status.blockSizeBytes) + (end - start) <= status.blockSizeBytes;
+    const chunks = isInOneBlock
+      ? readerAt(start, signal).read()
+      : new BlockSequence(readerAt, start, end).read(signal);
+    for await (const bytes of chunks) {
+      if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
+      this.#hasGiven = true;
+      yield bytes;
     }
   }
 
@@ -166,7 +166,7 @@ export class OpenedFile {
     const status = this.#status;
     if (status.blocks.length !== 1) return this.readAt(0, status.lengthBytes);
     const how = { signal: null, reusesMemory: false, mayPause: false };
-    const { reader } = this.#blockAt(status, 0, status.lengthBytes, how);
+    const reader = this.#blockAt(status, 0, status.lengthBytes, how);
     this.#hasGiven = true;
     const chunks = await this.#context.readTurns.of(status.mountId).run(() => reader.readAll());
     return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
@@ -205,6 +205,6 @@ export class OpenedFile {
     const lengthBytes = Math.min(end, blockStart + blockLengthBytes) - at;
     const range = { id: block.id, blockLengthBytes, startBytes: at - blockStart, lengthBytes };
     const options = { readType: this.#readType, ...how };
-    return { reader: new BlockReader(this.#context, status, range, options), lengthBytes };
+    return new BlockReader(this.#context, status, range, options);
   }
 }

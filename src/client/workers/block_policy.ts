@@ -11,6 +11,8 @@ import type { Random } from "../../world/ports.ts";
 
 export type WorkerView = {
   readonly id: bigint;
+  /** The id by which it owns blocks. Workers without one do not relay reads. */
+  readonly placementId?: bigint;
   readonly address: WorkerNetAddress;
   readonly isLive: boolean;
   readonly capacityBytes: number;
@@ -76,7 +78,7 @@ export function workerForWrite(
 }
 
 /**
- * A worker to read a block from. `isHolder`: it has the block; otherwise it reads the under store.
+ * A worker to read a block from. `isHolder`: it has the block; otherwise it fetches it.
  */
 export type ReadSource = {
   readonly address: WorkerNetAddress;
@@ -115,6 +117,22 @@ export function readSources(
   for (const { address } of byOwnership(block.id, others))
     sources.push({ address, isHolder: false, isLocal: isLocal(address, here) });
   return sources;
+}
+
+/**
+ * The worker of this host through which a stored block can be read; null if there is none, or all
+ * workers are on this host.
+ */
+export function localRelay(
+  block: { readonly id: bigint; readonly best: ReadSource },
+  workers: readonly WorkerView[],
+  here: Locality,
+): WorkerNetAddress | null {
+  const local = workers.filter((one) => one.isLive && isLocal(one.address, here));
+  if (local.length === workers.length) return null;
+  if (block.best.isLocal) return block.best.address;
+  const able = local.filter(({ placementId }) => placementId !== undefined);
+  return byOwnership(block.id, able)[0]?.address ?? null;
 }
 
 function isHere(source: ReadSource): boolean {

@@ -4,8 +4,9 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
-import { WorkerLiveness } from "../workers/worker_liveness.ts";
+import { addressKey } from "../workers/block_policy.ts";
 import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
 
 /** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
@@ -40,7 +41,7 @@ export function contextWith(
     ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
     patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
     workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
-    liveness: new WorkerLiveness(async () => {}),
+    liveness: new WorkerLiveness(addressKey, async () => {}),
     workerPort: { bidi },
   } as unknown as ClientContext;
 }

@@ -4,9 +4,10 @@ import { type TestContext, test } from "node:test";
 import { FakeCluster, until } from "../../../test/fake_cluster.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
 import { FileSystem } from "../file_system.ts";
-import { WorkerLiveness } from "../workers/worker_liveness.ts";
+import { addressKey } from "../workers/block_policy.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
 
 const BLOCK = 64 * 1024;
@@ -88,7 +89,7 @@ test("a worker is asked again after another one was waited for", async () => {
   const written = new WrittenBlocks({
     master: { blockInfo: async () => ({ locations: [] }) },
     workerPort: { unary },
-    liveness: new WorkerLiveness(async () => {}),
+    liveness: new WorkerLiveness(addressKey, async () => {}),
     patience: { workerSearchMs: Infinity },
     onRetry: () => {
       hasWaited = true;

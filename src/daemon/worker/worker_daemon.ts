@@ -15,6 +15,7 @@ import { MasterKeys } from "../../conf/master_keys.ts";
 import { reportOf } from "../../conf/report.ts";
 import { areLoginsRequired, doWorkersCheckUsers, serverTls } from "../../conf/security_keys.ts";
 import { storageTiers } from "../../conf/storage_tiers.ts";
+import { UserKeys } from "../../conf/user_keys.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { openKernels } from "../../kernels/load.ts";
 import { arenaBytesOf } from "../../kernels/slot_pool.ts";
@@ -125,6 +126,8 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
       fillsBlocks: configuration.get(WorkerKeys.fillsBlocks),
       prefetchesFiles: configuration.get(WorkerKeys.prefetchesFiles),
       isRelayed: configuration.get(WorkerKeys.isRelayed),
+      keepsRelayed: configuration.get(UserKeys.passiveCacheEnabled),
+      handoverBytesPerSecond: configuration.get(WorkerKeys.handoverRate),
     },
     masters: masterRpcAddresses(configuration),
     ...(configuration.get(MasterKeys.zookeeperEnabled)

@@ -31,6 +31,7 @@ const COUNTERS: readonly (readonly [string, string, (count: Counters) => number]
   ["Worker.BytesReadCache", "Bytes read from the cache for others", (c) => c.bytesReadLocal],
   ["Worker.BytesReadRemote", "Bytes sent over the network", (c) => c.bytesSent],
   ["Worker.BytesReadPerUfs", "Bytes read from under stores", (c) => c.bytesReadUfs],
+  ["Worker.BytesReadPeers", "Bytes read from other workers", (c) => c.bytesReadPeers],
   ["Worker.BytesWrittenRemote", "Bytes received over the network", (c) => c.bytesWritten],
   [
     "Worker.BytesWrittenDirect",

@@ -54,7 +54,7 @@ class WorkerPages {
   status(): WorkerStatus {
     const { configuration, world } = this.#context;
     const status = this.#worker.status();
-    const { startedMs, blockCount, address, tiers, masters, counters } = status;
+    const { startedMs, blockCount, address, tiers, masters, counters, isHandingOver } = status;
     const [firstMaster] = masterWebs(configuration, this.#worker);
     const host = address.host ?? this.#hostname;
     return {
@@ -82,6 +82,7 @@ class WorkerPages {
       activeReads: counters.readsActive,
       activeWrites: counters.writesActive,
       activePersists: counters.persistsActive,
+      ...(isHandingOver && { isHandingOver }),
       masterWeb: firstMaster ?? null,
     };
   }

@@ -22,8 +22,11 @@ const DEVICE = "/dev/fuse";
 const CONNECTIONS = "/sys/fs/fuse/connections";
 /** As `mount` and `df -T` show it. */
 const TYPE = "fuse.rockpool";
-/** How far the kernel reads ahead of a program that reads from front to back. */
-const READAHEAD_KIB = 4096;
+/**
+ * How far the kernel reads ahead. It reads as much around each page fault of a mapped file, which
+ * must stay one request: several would look like a sequential read.
+ */
+const READAHEAD_KIB = 960;
 /** Without `-c`, umount(8) asks for the folder's attributes, which waits for the cluster. */
 const UNMOUNT = ["-i", "-c"];
 

@@ -513,6 +513,8 @@ export type TierUsage = {
 
 export type WorkerInfo = {
   readonly id: WorkerId;
+  /** The id by which it owns blocks (common/placement.ts). */
+  readonly placementId?: bigint;
   readonly address: WorkerNetAddress;
   /** The worker answers. Decommissioned workers may be live too. */
   readonly isLive: boolean;
@@ -565,6 +567,7 @@ export interface BlockMaster extends BlockLocations {
       readonly vcpuCount: number;
       /** Default: one second. */
       readonly heartbeatIntervalMs?: number | undefined;
+      readonly placementId?: bigint | undefined;
     },
   ): WorkerRegistration;
   heartbeat(

@@ -4,6 +4,7 @@
  */
 
 import { RockpoolError } from "../../common/errors.ts";
+import { withDistinctPlacement } from "../../common/placement.ts";
 import {
   BlockMasterClientService,
   BlockMasterInfoField,
@@ -36,7 +37,7 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
     blocks.workers().flatMap((worker) => (isInUse(worker) ? worker.tiers : []));
   // Every worker asks for it, so a list for each request would cost the square of their number.
   const workerList = new SharedAnswer(() => {
-    const offered = preferResponsive(blocks.workers().filter(isInUse));
+    const offered = withDistinctPlacement(preferResponsive(blocks.workers().filter(isInUse)));
     const workerInfos = offered.map((worker) => workerInfoToWire(worker, ports.nowMs()));
     return methods.GetWorkerInfoList.response.encode({ workerInfos });
   });
@@ -182,6 +183,7 @@ function isWanted(worker: WorkerInfo, { workerRange, addresses }: GetWorkerRepor
 /** The filter that includes each field of a report. */
 const FIELDS: Readonly<Record<keyof WorkerInfoInit, WorkerInfoField>> = {
   id: WorkerInfoField.ID,
+  placementId: WorkerInfoField.ID,
   address: WorkerInfoField.ADDRESS,
   lastContactSec: WorkerInfoField.LAST_CONTACT_SEC,
   state: WorkerInfoField.STATE,

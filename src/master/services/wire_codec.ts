@@ -299,6 +299,7 @@ export const usedOf = (tier: TierUsage) => tier.usedBytes;
 export function workerInfoToWire(worker: WorkerInfo, nowMs: number): WorkerInfoInit {
   return {
     id: worker.id,
+    placementId: worker.placementId,
     address: addressToWire(worker.address),
     lastContactSec: Math.max(0, Math.floor((nowMs - worker.lastContactMs) / 1000)),
     state: !worker.isLive ? "LOST" : worker.isDecommissioned ? "DECOMMISSIONED" : "LIVE",

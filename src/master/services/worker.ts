@@ -323,6 +323,7 @@ function begin(blocks: BlockMaster, request: RegisterWorkerPRequest): WorkerRegi
     buildVersion: options?.buildVersion?.version ?? "",
     buildRevision: options?.buildVersion?.revision ?? "",
     vcpuCount: options?.numVCpu ?? 0,
+    ...(options?.placementId !== undefined && { placementId: options.placementId }),
     heartbeatIntervalMs: parseDurationMs(interval?.value ?? "") ?? undefined,
   });
 }

@@ -483,6 +483,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       const holding = this.#holdings.get(worker.id);
       return {
         id: worker.id,
+        ...(worker.placementId !== undefined && { placementId: worker.placementId }),
         address: worker.address,
         isLive: holding !== undefined,
         ...(this.#registry.isSilent(worker) && { isSilent: true }),

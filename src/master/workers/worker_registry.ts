@@ -41,6 +41,7 @@ export type Worker = {
    * by field.
    */
   address: WorkerNetAddress;
+  placementId?: bigint | undefined;
   state: "known" | "live" | "lost";
   /** As last reported by the worker: it serves its blocks, and gets no new ones. */
   isDecommissioned: boolean;
@@ -141,10 +142,12 @@ export class WorkerRegistry {
     facts: WorkerBuild & {
       readonly tiers: readonly TierUsage[];
       readonly heartbeatIntervalMs?: number | undefined;
+      readonly placementId?: bigint | undefined;
     },
   ): void {
     const { tiers, buildVersion, buildRevision, vcpuCount } = facts;
     worker.state = "live";
+    worker.placementId = facts.placementId;
     worker.tiers = [...tiers];
     // Faster heartbeats do not make the pauses of a busy machine shorter.
     worker.heartbeatIntervalMs = Math.max(HEARTBEAT_INTERVAL_MS, facts.heartbeatIntervalMs ?? 0);

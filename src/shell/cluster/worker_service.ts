@@ -92,11 +92,17 @@ async function answeringNames(files: FileSystem): Promise<ReadonlySet<string>> {
   return new Set(answering.map(({ address }) => nameOf(address)));
 }
 
+type Operations = {
+  readonly active: number;
+  readonly queued: number;
+  readonly isHandingOver: boolean;
+};
+
 /** Number of active and queued operations of a worker; null when it does not answer. */
 async function operationsOf(
   { host, webPort }: NamedWorker,
   access: WebAccess,
-): Promise<{ active: number; queued: number } | null> {
+): Promise<Operations | null> {
   const path = "/api/v1/worker/operations";
   const limits = { timeoutMs: ASK_MS, bytesMax: ANSWER_BYTES_MAX };
   try {
@@ -107,10 +113,12 @@ async function operationsOf(
   }
 }
 
-function readOperations(text: string): { active: number; queued: number } | null {
+function readOperations(text: string): Operations | null {
   const active = /"(?:operationCount|activeOperations)"\s*:\s*(\d+)/i.exec(text)?.[1];
   const queued = /"rpcQueueLength"\s*:\s*(\d+)/i.exec(text)?.[1] ?? "0";
-  return active === undefined ? null : { active: Number(active), queued: Number(queued) };
+  if (active === undefined) return null;
+  const isHandingOver = /"isHandingOver"\s*:\s*true/.test(text);
+  return { active: Number(active), queued: Number(queued), isHandingOver };
 }
 
 /** "needed": files on their way to the under store would be lost with it. */
@@ -144,6 +152,19 @@ async function fateOfFiles(
   }
 }
 
+/** An unfinished handover loses no data, so it is only a warning. */
+async function awaitHandover(session: Session, worker: NamedWorker, limits: Watch): Promise<void> {
+  const { console, configuration } = session;
+  await say(console, `Worker ${nameOf(worker)} is handing its cached blocks over to the others`);
+  do {
+    await sleep(POLL_MS, undefined, { signal: console.signal });
+    if (!(await operationsOf(worker, webAccessFor(configuration)))?.isHandingOver) return;
+  } while (performance.now() < limits.untilMs);
+  limits.warnings.push(
+    `Worker ${nameOf(worker)} has not handed over all cached blocks. If it is stopped now, the rest is fetched from the under store again.`,
+  );
+}
+
 /** Polls a worker until it can be removed, no longer answers, or the time is over. */
 async function watch(
   session: Session,
@@ -169,6 +190,7 @@ async function watch(
     if (quiet === QUIET_TIMES) {
       const fate = await fateOfFiles(session, files, worker, limits);
       if (fate !== "idle") return fate;
+      if (seen?.isHandingOver) await awaitHandover(session, worker, limits);
       await say(
         console,
         `There is no operation on worker ${nameOf(worker)} for ${quiet} times in a row. Worker is considered safe to stop.`,

@@ -9,6 +9,9 @@ import type { MethodShape } from "../../rpc/service.ts";
 /** Where a worker serves blocks. */
 export type BlockAddress = { readonly host: string; readonly port: number };
 
+/** A place in a distribution tree. Without a parent, the worker reads from the owner. */
+export type TreePlace = { readonly position: number; readonly parent?: BlockAddress | undefined };
+
 /** Sends calls to the master that leads at the moment. Retries them while none leads. */
 export interface LeaderCalls {
   unary<Q, S, QInit, SInit>(
@@ -32,7 +35,7 @@ export interface LeaderPort {
   /** The root and the options of a mount. @throws RockpoolError NOT_FOUND */
   mountOf(mountId: bigint): Promise<MountFacts>;
   /** Addresses of the workers that have a block. */
-  placesOf(blockId: BlockId): Promise<readonly BlockAddress[]>;
+  placesOf(blockId: BlockId, signal?: AbortSignal): Promise<readonly BlockAddress[]>;
 }
 
 export type MountFacts = {
@@ -152,6 +155,7 @@ export type DataEvent =
   | { readonly kind: "blockCached"; readonly blockId: BlockId; readonly lengthBytes: number }
   | { readonly kind: "blockNotCached"; readonly blockId: BlockId; readonly reason: string }
   | { readonly kind: "blockCommitFailed"; readonly blockId: BlockId; readonly reason: string }
+  | { readonly kind: "blocksHandedOver"; readonly blockCount: number; readonly failedCount: number }
   | { readonly kind: "readFellBack"; readonly blockId: BlockId; readonly reason: string }
   | {
       readonly kind: "filePersisted";
@@ -193,6 +197,8 @@ export class WorkerCounters {
   /** Read from blocks on this worker, for readers over the network. */
   bytesReadLocal = 0;
   bytesReadUfs = 0;
+  /** Fetched from other workers for readers. */
+  bytesReadPeers = 0;
   /** Read from block files by Rockpool's clients. Alluxio's clients tell the leader instead. */
   bytesReadShortCircuit = 0;
   /** Reads of blocks that needed no under store. */

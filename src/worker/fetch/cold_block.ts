@@ -1,14 +1,16 @@
 /**
- * A block as part of a file in an under store, and the port through which that file is read.
+ * A block as part of a file in an under store, its sources, and the port that reads them.
  * @module
  */
 import { type BlockId, hasPartialId, sequenceOf } from "../../common/ids.ts";
-import { isSameStripe } from "../../common/placement.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import type { Routing } from "../../proto/gen/rockpool_internal.ts";
+import type { BlockAddress, TreePlace } from "../api/worker_api.ts";
 import type { Attempt } from "./range_scheduler.ts";
 
 /** Clients name the length of a block, and its page table grows with that. */
 const CACHED_BYTES_MAX = 2 ** 36;
+const NO_PEERS = { holder: undefined, relay: undefined, isPassedOn: false };
 
 export type StorePlace = Pick<OpenUfsBlockOptions, "mountId" | "ufsPath">;
 
@@ -22,11 +24,39 @@ export type ColdBlock = {
   readonly isCached: boolean;
   /** The version of a file that is this one block, if its reader has named it. */
   readonly fingerprint?: string | undefined;
+  /** A worker that is said to have it, and is asked first. */
+  readonly holder?: BlockAddress | undefined;
+  /** Set if another worker owns it. */
+  readonly relay?: Relay | undefined;
+  /** Whether bytes from a peer are only passed on, and leave no extra replica. */
+  readonly isPassedOn?: boolean;
+  /** Whether the leader is asked for holders, before the under store is read. */
+  readonly findsHolders?: boolean;
+  /** Whether `holder` is its only source. */
+  readonly isPeerOnly?: boolean;
+  /** Set if its reader will ask this worker for the next block, too. */
+  readonly nextRouting?: Routing;
+};
+
+/** The state that all readers on this worker share while they get a block from its owner. */
+export type Relay = {
+  readonly serial: number;
+  /** Whether the block is large enough for a distribution tree. */
+  readonly hasTree: boolean;
+  /** The owner, and its substitute. */
+  owners: readonly BlockAddress[];
+  usedMs: number;
+  /** Whether a reader is likely to take the rest of the block. Only then the tree is joined. */
+  isSequential: boolean;
+  /** Set once. */
+  place: Promise<TreePlace | null> | null;
+  /** End of the furthest range that was requested. */
+  requestedBytes: number;
 };
 
 export type FileLayout = { readonly lengthBytes: number; readonly blockBytes: number };
 
-export interface StoreReads {
+export interface BlockReads {
   /**
    * Reads at a position of the block, from the version of its file that the masters know.
    * @returns bytes read; fewer than asked only at the end of the file
@@ -37,12 +67,19 @@ export interface StoreReads {
     positionBytes: number,
     attempt: Attempt,
   ): Promise<number>;
-  /** As the masters have told it for an earlier read; else null. */
-  layoutOf(id: BlockId): FileLayout | null;
+  /**
+   * A replica from a peer is evicted without asking, so its reader's word is not enough.
+   * @throws RockpoolError unless the under store has the block, with this length
+   */
+  requireStored(block: ColdBlock): Promise<void>;
 }
 
 /** @param endBytes counts as the block's end if its length is not given; it is not cached then */
-export function coldBlockOf(id: BlockId, ufs: OpenUfsBlockOptions, endBytes: number): ColdBlock {
+export function coldBlockOf(
+  id: BlockId,
+  ufs: Partial<OpenUfsBlockOptions>,
+  endBytes: number,
+): ColdBlock {
   const { mountId, ufsPath, offsetInFile: offsetBytes = 0, blockSize, noCache } = ufs;
   const isCached =
     noCache !== true &&
@@ -59,11 +96,16 @@ export function coldBlockOf(id: BlockId, ufs: OpenUfsBlockOptions, endBytes: num
   };
 }
 
-/** The block after this one; null at the end of the file or of the stripe. */
+export function ufsOptionsOf({ place, offsetBytes, lengthBytes, fingerprint }: ColdBlock) {
+  return { offsetInFile: offsetBytes, blockSize: lengthBytes, fingerprint, ...place };
+}
+
+/** The block after this one, without this one's peers; null at the end of the file. */
 export function nextBlockOf(block: ColdBlock, layout: FileLayout | null): ColdBlock | null {
   const id = (block.id + 1n) as BlockId;
-  if (layout === null || !isSameStripe(block.id, id)) return null;
+  if (layout === null) return null;
   const offsetBytes = sequenceOf(id) * layout.blockBytes;
   const lengthBytes = Math.min(layout.blockBytes, layout.lengthBytes - offsetBytes);
-  return lengthBytes > 0 ? { ...block, id, offsetBytes, lengthBytes } : null;
+  if (lengthBytes <= 0) return null;
+  return { ...block, id, offsetBytes, lengthBytes, ...NO_PEERS };
 }

@@ -1,5 +1,6 @@
 /**
- * Ranges of blocks on their way from an under store to the cache, shared by all readers.
+ * Ranges of blocks on their way to the cache, shared by all readers. Bytes from a peer can be read
+ * as they arrive.
  *
  *     fetching ──▶ caching ──▶ gone
  *         │           └──────▶ idle ──▶ gone     if it is not to be cached, or there is no space
@@ -12,11 +13,13 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { TransientMap } from "../../common/transient_map.ts";
 import type { Timer, World } from "../../world/ports.ts";
+import { Latch } from "../../world/waiting.ts";
 import type { Pages } from "../store/partial_blocks.ts";
-import type { ColdBlock, StoreReads } from "./cold_block.ts";
+import type { BlockReads, ColdBlock } from "./cold_block.ts";
 import {
   type FetchedRange,
   type FetchLimits,
+  type RangeCost,
   type RangeRequest,
   RangeScheduler,
 } from "./range_scheduler.ts";
@@ -25,7 +28,18 @@ const IDLE_TTL_MS = 30_000;
 
 /** Positions are those of a block. */
 export type Span = { readonly startBytes: number; readonly endBytes: number };
-export type Purpose = "demand" | "readAhead" | "load";
+/** Whole blocks are fetched on request, from a former owner, or after a client's remote read. */
+export type LoadPurpose = "load" | "handover" | "passive";
+export type Purpose = "demand" | "readAhead" | LoadPurpose;
+/** Gets bytes, which are valid until it returns. */
+export type Take<T> = (bytes: Uint8Array, isFromPeer: boolean) => T;
+
+type Progress = {
+  state: "queued" | "running" | "ended";
+  /** The first bytes, while a peer sends them. */
+  bytes: Buffer | null;
+  readonly changed: Latch;
+};
 
 export type Extent = Span & {
   readonly key: string;
@@ -33,6 +47,7 @@ export type Extent = Span & {
   readonly fetched: Promise<FetchedRange>;
   /** Resolves when caching has ended, with its error or that of the fetch; else with null. */
   readonly settled: Promise<RockpoolError | null>;
+  readonly progress: Progress;
   range: FetchedRange | null;
   /** Waiting readers, and one more until it is settled. */
   users: number;
@@ -42,13 +57,20 @@ export type Extent = Span & {
 
 export type ExtentsDeps = Pick<World, "clock" | "timers"> & {
   readonly limits: FetchLimits;
-  readonly files: StoreReads;
-  readonly cache: (pages: Pages, block: ColdBlock) => Promise<void>;
+  readonly sources: BlockReads;
+  readonly cache: (pages: Pages, block: ColdBlock, purpose: Purpose) => Promise<void>;
 };
 
 /** Requests that disagree about a block share nothing, so that a wrong one fails alone. */
-function keyOf({ id, place, offsetBytes, lengthBytes, isCached }: ColdBlock): string {
-  return `${id} ${offsetBytes} ${lengthBytes} ${isCached} ${place.mountId} ${place.ufsPath}`;
+function keyOf(block: ColdBlock): string {
+  const { id, place, offsetBytes, lengthBytes, isCached, relay, isPeerOnly } = block;
+  const sources = `${relay?.serial ?? isPeerOnly === true} ${place.mountId} ${place.ufsPath}`;
+  return `${id} ${offsetBytes} ${lengthBytes} ${isCached && !block.isPassedOn} ${sources}`;
+}
+
+function costOf(block: ColdBlock, lengthBytes: number, isDemand: boolean): RangeCost {
+  const isRelayed = block.relay !== undefined || block.isPeerOnly === true;
+  return { mountId: block.place.mountId, isRelayed, lengthBytes, isDemand };
 }
 
 export class Extents {
@@ -69,19 +91,14 @@ export class Extents {
     return this.#byBlock.get(keyOf(block)) ?? [];
   }
 
-  /** Read-ahead is never queued, so a seek leaves nothing to cancel. */
-  admitsReadAhead({ place: { mountId } }: ColdBlock, lengthBytes: number): boolean {
-    return this.#scheduler.admits({ mountId, lengthBytes, isDemand: false });
+  /** Whether a range would start at once. Read-ahead is never queued: a seek cancels nothing. */
+  admits(block: ColdBlock, lengthBytes: number, purpose: Purpose): boolean {
+    return this.#scheduler.admits(costOf(block, lengthBytes, purpose === "demand"));
   }
 
-  start(block: ColdBlock, { startBytes, endBytes }: Span, purpose: Purpose): Extent {
-    const request: RangeRequest = {
-      mountId: block.place.mountId,
-      lengthBytes: endBytes - startBytes,
-      isDemand: purpose === "demand",
-      read: (into, attempt) => this.#deps.files.read(block, into, startBytes, attempt),
-    };
-    const fetched = this.#scheduler.fetch(request);
+  start(block: ColdBlock, span: Span, purpose: Purpose): Extent {
+    const { startBytes, endBytes } = span;
+    const { request, fetched, progress } = this.#fetch(block, span, purpose === "demand");
     const settled = fetched
       .then((range) => this.#cache(block, extent, range, purpose))
       .catch((error: unknown) => {
@@ -92,7 +109,7 @@ export class Extents {
       })
       .finally(() => this.#leave(extent));
     const key = keyOf(block);
-    const isSpent = purpose === "load";
+    const isSpent = purpose !== "demand" && purpose !== "readAhead";
     const extent: Extent = {
       key,
       startBytes,
@@ -100,6 +117,7 @@ export class Extents {
       request,
       fetched,
       settled,
+      progress,
       range: null,
       users: 1,
       isSpent,
@@ -108,18 +126,47 @@ export class Extents {
     return extent;
   }
 
-  /** Waits for bytes of an extent. @param take gets them, valid until it returns */
-  async read<T>(extent: Extent, span: Span, take: (bytes: Uint8Array) => T): Promise<T> {
+  #fetch(block: ColdBlock, { startBytes, endBytes }: Span, isDemand: boolean) {
+    const { relay } = block;
+    if (relay !== undefined) relay.requestedBytes = Math.max(relay.requestedBytes, endBytes);
+    const progress: Progress = { state: "queued", bytes: null, changed: new Latch() };
+    const request: RangeRequest = {
+      read: (into, attempt) => {
+        progress.state = "running";
+        return this.#deps.sources.read(block, into, startBytes, attempt);
+      },
+      onProgress: (bytes) => {
+        progress.bytes = bytes;
+        progress.changed.open();
+      },
+      ...costOf(block, endBytes - startBytes, isDemand),
+    };
+    const fetched = this.#scheduler.fetch(request);
+    const end = () => {
+      progress.state = "ended";
+      progress.changed.open();
+    };
+    fetched.then(end, end);
+    return { request, fetched, progress };
+  }
+
+  /** Waits for bytes of an extent. @param isAwaited whether another reader will want them, too */
+  async read<T>(extent: Extent, span: Span, take: Take<T>, isAwaited = false): Promise<T> {
     extent.users++;
     this.#wake(extent);
     extent.request.isDemand = true;
     if (extent.range === null) this.#scheduler.dispatch();
+    const { progress, startBytes } = extent;
+    const [from, to] = [span.startBytes - startBytes, span.endBytes - startBytes];
     try {
-      const { bytes } = await extent.fetched;
-      extent.isSpent ||= span.endBytes >= extent.endBytes;
-      return take(
-        bytes.subarray(span.startBytes - extent.startBytes, span.endBytes - extent.startBytes),
-      );
+      while (progress.state !== "ended" && (progress.bytes?.length ?? 0) < to) {
+        progress.changed.close();
+        await progress.changed.wait();
+      }
+      const early = progress.state === "ended" ? null : progress.bytes;
+      const range = early === null ? await extent.fetched : { bytes: early, isFromPeer: true };
+      extent.isSpent ||= !isAwaited && span.endBytes >= extent.endBytes;
+      return take(range.bytes.subarray(from, to), range.isFromPeer);
     } finally {
       this.#leave(extent);
     }
@@ -151,10 +198,16 @@ export class Extents {
         "Reload the file's metadata: it was changed in the under store",
       );
     }
-    if (!block.isCached) return null;
+    // A former owner offers only blocks that the under store has.
+    const isVouched = !range.isFromPeer || purpose === "handover";
+    if (!isVouched) await this.#deps.sources.requireStored(block);
+    if (!block.isCached || (range.isFromPeer && block.isPassedOn)) return null;
+    const isLoad = purpose === "load";
+    const isExtra = !isVouched && !isLoad;
     await this.#deps.cache(
-      { blockId, blockBytes, startBytes, bytes, isLoad: purpose === "load" },
+      { blockId, blockBytes, startBytes, bytes, isLoad, isExtra },
       block,
+      purpose,
     );
     extent.isSpent = true;
     return null;

@@ -188,7 +188,7 @@ test("a cold read of Alluxio's client is relayed to the owner, or served here if
     await until(() => peer.worker.status().tiers[0]?.usedBytes === PAGE_BYTES);
     assert.equal(usedBytes(fixture), 0);
     await peer.worker.stop();
-    await read({ file, length: 10 }, { positionShort: false });
+    await read({ file, offset: MiB, length: 10 }, { positionShort: false });
     assert.equal(usedBytes(fixture), PAGE_BYTES);
   }));
 

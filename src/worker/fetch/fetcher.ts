@@ -1,6 +1,6 @@
 /**
- * The one way by which a worker reads blocks from under stores: for readers, ahead of them, and for
- * loads. It requests only pages that are neither cached nor already on their way.
+ * The one way by which a worker gets stored blocks, from peers and under stores: for readers, ahead
+ * of them, and for loads. It requests only pages that are neither cached nor already on their way.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -10,9 +10,17 @@ import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
+import { NO_SPARE_SPACE } from "../store/eviction/extras_first.ts";
 import type { Pages } from "../store/partial_blocks.ts";
-import { type ColdBlock, nextBlockOf, type StoreReads } from "./cold_block.ts";
-import { type Extent, Extents, type Span } from "./extents.ts";
+import type { BlockReads, ColdBlock } from "./cold_block.ts";
+import {
+  type Extent,
+  Extents,
+  type LoadPurpose,
+  type Purpose,
+  type Span,
+  type Take,
+} from "./extents.ts";
 import { bufferBytesOf } from "./range_memory.ts";
 import type { FetchLimits } from "./range_scheduler.ts";
 import { ReadAhead, type Run } from "./read_ahead.ts";
@@ -27,11 +35,15 @@ const RANGES_PER_LOAD = 8;
 const CACHE_SHARE = 0.1;
 /** The end of a read waits this long for the leader to learn of a block that it has completed. */
 const COMMIT_WAIT_MS = 500;
+/** Hints that follow each other within this time are those of one job. */
+const JOB_PAUSE_MS = 60_000;
 
 export type FetcherDeps = Pick<World, "clock" | "timers"> & {
   readonly limits: FetchLimits;
   readonly store: BlockStore;
-  readonly files: StoreReads;
+  readonly sources: BlockReads;
+  /** The block into which read-ahead goes on. */
+  readonly nextOf: (block: ColdBlock) => ColdBlock | null;
   /** Reports a block that has become whole to the leader. */
   readonly commit: (blockId: BlockId, lengthBytes: number) => Promise<void>;
   readonly onEvent: (event: DataEvent) => void;
@@ -60,10 +72,11 @@ export class Fetcher {
   readonly #extents: Extents;
   readonly #readAhead = new ReadAhead();
   readonly #rangeBytesMax: number;
+  readonly #hints = { firstMs: -Infinity, lastMs: -Infinity };
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps;
-    this.#extents = new Extents({ ...deps, cache: (pages, block) => this.#cache(pages, block) });
+    this.#extents = new Extents({ ...deps, cache: (...fetched) => this.#cache(...fetched) });
     this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
   }
 
@@ -75,15 +88,13 @@ export class Fetcher {
     return pages?.endOf("cached", startBytes, endBytes) ?? startBytes;
   }
 
-  /**
-   * Reads the first bytes of a demand from the under store.
-   * @param take gets them, valid until it returns; none at the end of the file
-   */
-  read<T>(block: ColdBlock, demand: Demand, take: (bytes: Uint8Array) => T): Promise<T> {
+  /** Fetches the first bytes of a demand. @param take gets none at the end of the file */
+  read<T>(block: ColdBlock, demand: Demand, take: Take<T>): Promise<T> {
     const { startBytes } = demand;
     const position = block.offsetBytes + startBytes;
     const run =
       this.#readAhead.take(fileIdOfBlock(block.id), position) ?? this.#readAhead.begin(position);
+    if (position === 0 || demand.promisedBytes === block.lengthBytes) noteSequential(block);
     const planned = this.#extentAt(block, startBytes);
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
@@ -93,11 +104,44 @@ export class Fetcher {
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
     if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes);
     const served = { ...demand, endBytes: Math.min(demand.endBytes, extent.endBytes) };
-    const reading = this.#extents.read(extent, served, take);
+    const reading = this.#serve(block, extent, served, take);
     this.#follow(run, block, served);
-    const noteServed = () => this.#deps.store.noteServed(block.id, served.endBytes - startBytes);
-    if (block.isCached) void extent.settled.then(noteServed);
     return reading;
+  }
+
+  /**
+   * The same for a peer, which reads ahead by itself.
+   * @param rangeEndBytes end of its request
+   * @throws RockpoolError NOT_FOUND if a child had better ask the owner
+   */
+  readForPeer<T>(block: ColdBlock, span: Span, rangeEndBytes: number, take: Take<T>): Promise<T> {
+    const { startBytes } = span;
+    const isForChild = block.relay !== undefined;
+    const extent =
+      this.#extentAt(block, startBytes) ??
+      this.#startForPeer(block, { startBytes, endBytes: rangeEndBytes });
+    // Workers are each other's children for different blocks, so their queues could deadlock.
+    if (extent === null || (isForChild && extent.progress.state === "queued"))
+      throw new RockpoolError("NOT_FOUND", `Block ${block.id} is not being copied to this worker`);
+    const served = { startBytes, endBytes: Math.min(span.endBytes, extent.endBytes) };
+    return this.#serve(block, extent, served, take, isForChild);
+  }
+
+  /** No range is relayed twice for a child: without space, each would cross the whole chain. */
+  #startForPeer(block: ColdBlock, span: Span): Extent | null {
+    const range = this.#rangeFor(block, span);
+    const { startBytes, endBytes } = range;
+    const mayStart =
+      block.relay === undefined ||
+      (startBytes >= block.relay.requestedBytes &&
+        this.#extents.admits(block, endBytes - startBytes, "demand"));
+    return mayStart ? this.#extents.start(block, range, "demand") : null;
+  }
+
+  #serve<T>(block: ColdBlock, extent: Extent, span: Span, take: Take<T>, isAwaited = false) {
+    const noteServed = () => this.#deps.store.noteServed(block.id, span.endBytes - span.startBytes);
+    if (block.isCached) void extent.settled.then(noteServed);
+    return this.#extents.read(extent, span, take, isAwaited);
   }
 
   /** Whether a read from this position of a block continues one that has needed the store. */
@@ -124,16 +168,23 @@ export class Fetcher {
     await Promise.all(arrived.map(({ settled }) => settled));
   }
 
-  /** Begins to fetch a small block on probation, if the budget for read-ahead allows it. */
+  /**
+   * Begins to fetch a small block on probation, if the budget for read-ahead allows it. It
+   * displaces no block that was fetched or read since its job began.
+   */
   prefetch(block: ColdBlock): void {
     const { lengthBytes, isCached } = block;
     if (!isCached || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
-    if (!this.#isBegun(block) && this.#extents.admitsReadAhead(block, lengthBytes))
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#hints.lastMs > JOB_PAUSE_MS) this.#hints.firstMs = nowMs;
+    this.#hints.lastMs = nowMs;
+    if (this.#deps.store.wouldDisplace(lengthBytes, this.#hints.firstMs)) return;
+    if (!this.#isBegun(block) && this.#extents.admits(block, lengthBytes, "readAhead"))
       this.#extents.start(block, this.#gapAt(block, 0, lengthBytes), "readAhead");
   }
 
   /** Fetches the missing pages of a block. @throws RockpoolError of the store or the cache */
-  async load(block: ColdBlock): Promise<void> {
+  async load(block: ColdBlock, purpose: LoadPurpose = "load"): Promise<void> {
     if (!block.isCached)
       throw new RockpoolError(
         "INVALID_ARGUMENT",
@@ -147,14 +198,15 @@ export class Fetcher {
       wasWhole ||= blockId === block.id;
     });
     try {
-      // The second pass is for pages that were evicted during the first.
+      // The second pass is for pages that were evicted, or that a reader found no spare space for.
       for (let pass = 0; pass < 2; pass++) {
         this.#extents.dropIdle(block);
-        await this.#loadOnce(block);
+        await this.#loadOnce(block, purpose);
         if (wasWhole) return;
       }
     } finally {
       unsubscribe();
+      if (purpose !== "passive") store.setExtra(block.id, false);
     }
     throw new RockpoolError(
       "RESOURCE_EXHAUSTED",
@@ -167,11 +219,11 @@ export class Fetcher {
     return this.#extents.stop();
   }
 
-  async #loadOnce(block: ColdBlock): Promise<void> {
+  async #loadOnce(block: ColdBlock, purpose: LoadPurpose): Promise<void> {
     const running: Extent[] = [];
     const finishOldest = async () => {
       const error = await running.shift()?.settled;
-      if (!error) return;
+      if (!error || (error === NO_SPARE_SPACE && purpose !== "passive")) return;
       await Promise.all(running.map(({ settled }) => settled));
       throw error;
     };
@@ -180,7 +232,7 @@ export class Fetcher {
       if (at >= block.lengthBytes) break;
       const extent =
         this.#extentAt(block, at) ??
-        this.#extents.start(block, this.#gapAt(block, at, block.lengthBytes), "load");
+        this.#extents.start(block, this.#gapAt(block, at, block.lengthBytes), purpose);
       at = extent.endBytes;
       if (running.push(extent) === RANGES_PER_LOAD) await finishOldest();
     }
@@ -230,7 +282,7 @@ export class Fetcher {
 
   /** Moves a run past a read, and tops up its window. */
   #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
-    const { limits, store, files, clock } = this.#deps;
+    const { limits, store, nextOf, clock } = this.#deps;
     const fileId = fileIdOfBlock(block.id);
     this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
     const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
@@ -250,13 +302,13 @@ export class Fetcher {
     };
     run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
     let next: ColdBlock | null = block;
-    while (next !== null && this.#prefetch(run, next, plan))
-      next = nextBlockOf(next, files.layoutOf(next.id));
+    while (next !== null && this.#prefetch(run, next, plan)) next = nextOf(next);
   }
 
   /** @returns whether the plan goes on in the next block */
   #prefetch(run: Run, block: ColdBlock, { untilBytes, limitBytes, rangeBytes }: Plan): boolean {
     const { offsetBytes, lengthBytes } = block;
+    if (run.windowBytes >= RANGE_BYTES_MAX) noteSequential(block);
     while (run.plannedBytes < untilBytes) {
       const at = Math.max(0, run.plannedBytes - offsetBytes);
       if (at >= lengthBytes) return true;
@@ -265,7 +317,7 @@ export class Fetcher {
         this.cachedEnd(block, { startBytes: at, endBytes: lengthBytes });
       if (end === at) {
         const gap = this.#gapAt(block, at, Math.min(at + rangeBytes, limitBytes - offsetBytes));
-        if (!this.#extents.admitsReadAhead(block, gap.endBytes - gap.startBytes)) return false;
+        if (!this.#extents.admits(block, gap.endBytes - gap.startBytes, "readAhead")) return false;
         end = this.#extents.start(block, gap, "readAhead").endBytes;
         run.fetchedBytes = offsetBytes + end;
       }
@@ -283,20 +335,25 @@ export class Fetcher {
     });
   }
 
-  async #cache(pages: Pages, { fingerprint }: ColdBlock): Promise<void> {
+  async #cache(pages: Pages, { fingerprint }: ColdBlock, purpose: Purpose): Promise<void> {
     const { store, onEvent } = this.#deps;
     const { blockId } = pages;
     try {
       if (!(await store.cachePages(pages))) return;
-      // The store has confirmed a named version and its length, so the next heartbeat will do.
-      if (fingerprint === undefined) await this.#commit(pages);
+      // With a length that the store, the leader or a peer has confirmed, a heartbeat will do.
+      const isConfirmed = fingerprint !== undefined || pages.isExtra || purpose === "handover";
+      if (!isConfirmed) await this.#commit(pages);
       else onEvent({ kind: "blockCached", blockId, lengthBytes: pages.blockBytes });
     } catch (error) {
-      if (isRockpoolError(error) && error.status !== "ALREADY_EXISTS")
+      if (isRockpoolError(error) && error.status !== "ALREADY_EXISTS" && error !== NO_SPARE_SPACE)
         onEvent({ kind: "blockNotCached", blockId, reason: error.message });
       throw error;
     }
   }
+}
+
+function noteSequential({ relay }: ColdBlock): void {
+  if (relay !== undefined) relay.isSequential = true;
 }
 
 /** Many short ranges for a short window, since each connection is slow. */

@@ -1,6 +1,6 @@
 /**
- * Runs ranged reads of under stores within one memory budget, and a concurrency limit for each
- * mount.
+ * Runs ranged reads within one memory budget, and a concurrency limit for each mount. Relayed
+ * ranges have limits of their own, since they wait for the other ranges of other workers.
  *
  * A range gets all its memory before its request is sent, so a connection never waits for a reader.
  * Ranges that a reader waits for go first, and background work leaves half of the connections and a
@@ -20,10 +20,16 @@ const SHARE = { demand: 3, background: 1.5 };
 const ABANDONED_MS = 5000;
 const MOUNTS_MAX = 1024;
 
-export type Attempt = { readonly signal: AbortSignal; readonly onThrottled: () => void };
+export type Attempt = {
+  readonly signal: AbortSignal;
+  readonly onThrottled: () => void;
+  /** Reports that so many of the range's first bytes have arrived from peers. */
+  readonly onPeerBytes: (count: number) => void;
+};
 
 export type RangeCost = {
   readonly mountId: bigint | undefined;
+  readonly isRelayed?: boolean;
   readonly lengthBytes: number;
   /** Whether a reader waits for it. Call `dispatch` after setting it. */
   isDemand: boolean;
@@ -32,9 +38,15 @@ export type RangeCost = {
 export type RangeRequest = RangeCost & {
   /** May run twice at a time. @returns bytes read; fewer only at the end of the file */
   read(into: Uint8Array, attempt: Attempt): Promise<number>;
+  /** Gets the bytes that peers have sent so far, and null when these are no longer valid. */
+  onProgress?(bytes: Buffer | null): void;
 };
 
-export type FetchedRange = { readonly bytes: Buffer; release(): void };
+export type FetchedRange = {
+  readonly bytes: Buffer;
+  readonly isFromPeer: boolean;
+  release(): void;
+};
 
 export type FetchLimits = { readonly memoryBytes: number; readonly concurrency: number };
 
@@ -55,6 +67,7 @@ export class RangeScheduler {
   readonly #world: Pick<World, "clock" | "timers">;
   readonly #reclaim: (ageMinMs: number) => boolean;
   readonly #loads = new BoundedMap<bigint | undefined, StoreLoad>(MOUNTS_MAX);
+  readonly #relayedLoads = new BoundedMap<bigint | undefined, StoreLoad>(MOUNTS_MAX);
   /** Bounded by the streams and load jobs that wait for them. */
   readonly #queued = new Set<Job>();
   readonly #jobs = new Set<Job>();
@@ -73,14 +86,20 @@ export class RangeScheduler {
   }
 
   /** Whether a range would start at once. May reclaim memory for it. */
-  admits({ mountId, lengthBytes, isDemand }: RangeCost): boolean {
-    const { runningCount, runningBytes, limit } = this.#loadOf(mountId);
+  admits(cost: RangeCost): boolean {
+    const { lengthBytes, isDemand } = cost;
+    const { runningCount, runningBytes, limit } = this.#loadOf(cost);
     if (runningCount >= (isDemand ? limit : limit / 2)) return false;
     const reserveBytes =
       isDemand || runningCount === 0
         ? runningBytes / SHARE.demand
         : Math.max(runningBytes / SHARE.background, this.#memory.budgetBytes / 4);
-    while (this.#memory.freeBytes < reserveBytes + bufferBytesOf(lengthBytes))
+    // Relayed ranges wait for the other ranges of peers, which must always get memory.
+    const forPeersBytes = cost.isRelayed === true ? this.#memory.budgetBytes / 8 : 0;
+    while (
+      this.#memory.freeBytes <
+      Math.max(reserveBytes, forPeersBytes) + bufferBytesOf(lengthBytes)
+    )
       if (!this.#reclaim(isDemand ? 0 : ABANDONED_MS)) return false;
     return true;
   }
@@ -101,7 +120,7 @@ export class RangeScheduler {
       for (const job of this.#queued) {
         if (job.request.isDemand !== isDemand || !this.admits(job.request)) continue;
         this.#queued.delete(job);
-        job.hedge ??= this.#hedgeLater(job);
+        if (job.request.isRelayed !== true) job.hedge ??= this.#hedgeLater(job);
         void this.#attempt(job);
       }
   }
@@ -112,15 +131,16 @@ export class RangeScheduler {
     for (const job of this.#jobs) this.#end(job).reject(stopped());
   }
 
-  #loadOf(mountId: bigint | undefined): StoreLoad {
-    const load = this.#loads.get(mountId) ?? new StoreLoad(this.#concurrency);
-    this.#loads.set(mountId, load);
+  #loadOf({ mountId, isRelayed }: RangeCost): StoreLoad {
+    const loads = isRelayed === true ? this.#relayedLoads : this.#loads;
+    const load = loads.get(mountId) ?? new StoreLoad(this.#concurrency);
+    loads.set(mountId, load);
     return load;
   }
 
   #hedgeLater(job: Job): Timer {
-    const { mountId, lengthBytes } = job.request;
-    const load = this.#loadOf(mountId);
+    const { lengthBytes } = job.request;
+    const load = this.#loadOf(job.request);
     return this.#world.timers.after(load.hedgeAfterMs(lengthBytes), () => {
       if (load.takeHedge(lengthBytes)) this.#queued.add(job);
       else job.hedge = this.#hedgeLater(job);
@@ -134,11 +154,18 @@ export class RangeScheduler {
     const aborter = new AbortController();
     const { signal } = aborter;
     const { clock } = this.#world;
-    const load = this.#loadOf(request.mountId);
+    const load = this.#loadOf(request);
     const buffer = this.#memory.take(request.lengthBytes);
     const begunMs = clock.monotonicMs();
     const onThrottled = () => load.noteThrottled(begunMs, clock.monotonicMs());
+    let peerBytes = 0;
+    const onPeerBytes = (count: number) => {
+      peerBytes = count;
+      job.hedge?.cancel();
+      request.onProgress?.(buffer.subarray(0, count));
+    };
     const release = () => {
+      request.onProgress?.(null);
       this.#memory.release(buffer);
       queueMicrotask(() => this.dispatch());
     };
@@ -149,11 +176,13 @@ export class RangeScheduler {
       const count = await request.read(buffer.subarray(0, request.lengthBytes), {
         signal,
         onThrottled,
+        onPeerBytes,
       });
       signal.throwIfAborted();
       job.attempts.delete(aborter);
       load.noteSuccess(count, clock.monotonicMs() - begunMs);
-      this.#end(job).resolve({ bytes: buffer.subarray(0, count), release });
+      const isFromPeer = peerBytes === request.lengthBytes;
+      this.#end(job).resolve({ bytes: buffer.subarray(0, count), isFromPeer, release });
     } catch (error) {
       release();
       job.attempts.delete(aborter);

@@ -99,10 +99,12 @@ export class Leader implements LeaderPort {
     };
   }
 
-  async placesOf(blockId: BlockId): Promise<readonly BlockAddress[]> {
-    const { blockInfo } = await this.#calls.unary(BlockMasterClientService.methods.GetBlockInfo, {
-      blockId,
-    });
+  async placesOf(blockId: BlockId, signal?: AbortSignal): Promise<readonly BlockAddress[]> {
+    const { blockInfo } = await this.#calls.unary(
+      BlockMasterClientService.methods.GetBlockInfo,
+      { blockId },
+      signal && { signal },
+    );
     return (blockInfo?.locations ?? []).flatMap(({ workerAddress }) =>
       blockAddressOf(workerAddress),
     );

@@ -24,6 +24,7 @@ import type { BlockStore } from "../store/block_store.ts";
 import type { TierStatus } from "../store/block_store_options.ts";
 import type { StoragePlace } from "../store/directories.ts";
 import type { HomeCluster } from "./home_cluster.ts";
+import type { PlacementId } from "./placement_id.ts";
 
 /** Block ids in one registration message: about 100 KB. */
 const REGISTER_BATCH = 10_000;
@@ -76,6 +77,7 @@ export type MasterLinkOptions = {
   readonly metrics?: () => readonly MetricInit[];
   /** Whether the masters should place new blocks on other workers. */
   readonly isDecommissioned: () => boolean;
+  readonly placementId?: PlacementId;
 };
 
 export class MasterLink {
@@ -306,6 +308,7 @@ export class MasterLink {
     );
     this.#state = "registering";
     this.#workerId = workerId ?? null;
+    const placementId = workerId && (await this.#options.placementId?.of(workerId));
     if (this.#isStopped) return; // `leave` was called meanwhile
     // Changes are recorded from here on. Those that the registration does not contain go into the
     // next heartbeat.
@@ -313,7 +316,7 @@ export class MasterLink {
     const blockIds = this.#store.blockIds();
     this.#hasSnapshot = true;
     try {
-      await this.#sendRegistration(blockIds);
+      await this.#sendRegistration(blockIds, placementId);
     } catch (error) {
       this.#forgetChanges();
       throw error;
@@ -329,7 +332,7 @@ export class MasterLink {
     });
   }
 
-  async #sendRegistration(blockIds: readonly BlockId[]): Promise<void> {
+  async #sendRegistration(blockIds: readonly BlockId[], placementId?: bigint): Promise<void> {
     const call = await this.#channel.bidi(BlockMasterWorkerService.methods.RegisterWorkerStream, {
       deadlineMs: REGISTER_DEADLINE_MS,
     });
@@ -346,7 +349,7 @@ export class MasterLink {
         const workerId = this.#workerId ?? undefined;
         call.send(
           at === 0
-            ? { workerId, ...this.#registrationHead(), currentBlocks: batch }
+            ? { workerId, ...this.#registrationHead(placementId), currentBlocks: batch }
             : { workerId, currentBlocks: batch },
         );
         unacked++;
@@ -361,7 +364,7 @@ export class MasterLink {
     }
   }
 
-  #registrationHead() {
+  #registrationHead(placementId?: bigint) {
     const tiers = this.#store.status();
     const { buildVersion, buildRevision, vcpuCount, configuration } = this.#options;
     return {
@@ -372,6 +375,7 @@ export class MasterLink {
         buildVersion: { version: buildVersion, revision: buildRevision },
         numVCpu: vcpuCount,
         configs: configuration,
+        placementId,
         isDecommissioned: this.#options.isDecommissioned(),
       },
     };

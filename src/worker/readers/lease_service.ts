@@ -10,7 +10,7 @@ import { type BidiHandler, bidi, type ServiceTable } from "../../rpc/service.ts"
 import type { Metered } from "../api/read_meter.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { ReadDeps } from "../streams/block_source.ts";
-import { rangeOf } from "../streams/read_block.ts";
+import { activeCountOf, rangeOf } from "../streams/read_block.ts";
 import {
   GRANT,
   type Grant,
@@ -47,7 +47,7 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
     const unsubscribe = store.onChange((change) => {
       if (change.blockId === blockId) out.send(REVOKED);
     });
-    counters.readsActive++;
+    counters.readsActive += activeCountOf(request);
     try {
       const grant = grantOf(reader, store.pathOf(blockId));
       if (grant === null) return;
@@ -56,7 +56,7 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
       if (report.done !== true)
         for (const read of decode(SERVED_READS, report.value)) count(reader, read, deps);
     } finally {
-      counters.readsActive--;
+      counters.readsActive -= activeCountOf(request);
       unsubscribe();
       await reader.close();
     }

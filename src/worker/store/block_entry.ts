@@ -13,7 +13,8 @@ const EXPENDABLE = 1 << 5;
 const NEEDED = 1 << 6;
 const PROBATION = 1 << 7;
 const GROWING = 1 << 8;
-const FLAG_BITS = 9;
+const EXTRA = 1 << 9;
+const FLAG_BITS = 10;
 
 export type BlockFacts = {
   readonly id: BlockId;
@@ -54,6 +55,8 @@ export class BlockEntry {
   older: BlockEntry | null = null;
   newer: BlockEntry | null = null;
   usedAt = 0;
+  /** The same on the monotonic clock, in whole seconds. */
+  #usedAtSeconds = 0;
   #bits = LISTED | INSPECTED | VERIFIED;
 
   constructor({ id, directory, lengthBytes }: BlockFacts) {
@@ -72,6 +75,15 @@ export class BlockEntry {
 
   noteServed(bytes: number): void {
     if (this.isOnProbation) this.servedBytes += bytes;
+  }
+
+  noteUsed(nowMs: number): void {
+    this.#usedAtSeconds = Math.floor(nowMs / 1000) | 0;
+  }
+
+  /** Exact to a second. */
+  isUsedSince(timeMs: number): boolean {
+    return this.users > 0 || this.#usedAtSeconds >= Math.floor(timeMs / 1000);
   }
 
   isProtected(nowMs: number): boolean {
@@ -158,6 +170,14 @@ export class BlockEntry {
   }
   set isOnProbation(isSet: boolean) {
     this.#set(PROBATION, isSet);
+  }
+
+  /** Another worker caches this block for the cluster (extras_first.ts). */
+  get isExtra(): boolean {
+    return this.#has(EXTRA);
+  }
+  set isExtra(isSet: boolean) {
+    this.#set(EXTRA, isSet);
   }
 
   #has(flag: number): boolean {

@@ -72,7 +72,9 @@ export class BlockStore {
   private constructor(deps: BlockStoreDeps) {
     const { options, clock, onEvent } = deps;
     this.#deps = deps;
-    const tiers = new StorageTiers(directorySpecs(options), this.#orderOf(options));
+    const tiers = new StorageTiers(directorySpecs(options), this.#orderOf(options), () =>
+      clock.monotonicMs(),
+    );
     this.#tiers = tiers;
     const onFailing = (index: number, error: RockpoolError) => void this.#lose(index, error);
     const directories = new Directories({ ...deps, quotas: tiers.quotas, onFailing });
@@ -272,10 +274,10 @@ export class BlockStore {
     for (const listener of this.#listeners) listener({ kind, blockId });
   }
 
-  /** Readers find a packed block by its owner, so the masters need not learn of it at once. */
+  /** Readers find packed and extra blocks by themselves, so the masters may learn of them later. */
   #tellOfCaching(kind: "added" | "removed", entry: BlockEntry): void {
     const blockId = entry.id;
-    if (this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
+    if (!entry.isExtra && this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
     else for (const listener of this.#listeners) listener({ kind, blockId, mayWait: true });
   }
 
@@ -335,6 +337,37 @@ export class BlockStore {
   notePersisted(id: BlockId): void {
     this.#tiers.notePersisted(id, this.#deps.clock.monotonicMs());
     this.#room.noteProgress();
+  }
+
+  // --- Pooling
+
+  /** The blocks in the tiers. The iteration follows their changes. */
+  entries(): IterableIterator<BlockEntry> {
+    return this.#tiers.entries();
+  }
+
+  isPinned(entry: BlockEntry): boolean {
+    return this.#tiers.isPinned(entry);
+  }
+
+  /** Whether an under store has the block. May ask the leader. */
+  async isStored(entry: BlockEntry): Promise<boolean> {
+    if (!entry.isExpendable) await this.#room.newSearch().ask([entry]);
+    return entry.isExpendable;
+  }
+
+  isExtra(id: BlockId): boolean {
+    return (this.#tiers.get(id) ?? this.#tiers.get(partialIdOf(id)))?.isExtra === true;
+  }
+
+  setExtra(id: BlockId, isExtra: boolean): void {
+    const entry = this.#tiers.get(id);
+    if (entry !== undefined) this.#tiers.setExtra(entry, isExtra);
+  }
+
+  /** See `StorageTiers.wouldDisplace`. */
+  wouldDisplace(sizeBytes: number, usedSinceMs: number): boolean {
+    return this.#tiers.wouldDisplace(sizeBytes, usedSinceMs);
   }
 
   // --- Reading
@@ -537,11 +570,11 @@ export class BlockStore {
   }
 
   /**
-   * Caches pages from the under store. @returns whether they have completed their block
+   * Caches pages of a stored block. @returns whether they have completed their block
    * @throws RockpoolError RESOURCE_EXHAUSTED, ALREADY_EXISTS, or an error of the disk
    */
   async cachePages(pages: Pages): Promise<boolean> {
-    const { blockId, blockBytes, bytes, isLoad } = pages;
+    const { blockId, blockBytes, bytes, isLoad, isExtra = false } = pages;
     if (!this.recovery.isListed)
       throw new RockpoolError("RESOURCE_EXHAUSTED", "The worker is still listing its blocks");
     if (bytes.length < blockBytes) return this.partial.write(pages);
@@ -550,6 +583,7 @@ export class BlockStore {
       isPinned: false,
       isInUfs: true,
       isOnProbation: !isLoad,
+      isExtra,
     };
     const reservation = await this.#reserve(blockId, options);
     if (isPackable(blockBytes)) await this.#cachePacked(reservation, bytes);

@@ -33,6 +33,8 @@ export type WriterOptions = {
   readonly isInUfs?: boolean;
   /** Whether the block is cached only as a side effect of a read. Default: false. */
   readonly isOnProbation?: boolean;
+  /** Whether it is an extra replica, which gets only spare space. Default: false. */
+  readonly isExtra?: boolean;
   /**
    * Ends the wait for room. A full tier may get room while its files are being persisted. Left out:
    * the writer does not wait.

@@ -29,6 +29,8 @@ export type Pages = {
   readonly bytes: Uint8Array;
   /** Whether the whole block is being loaded on request. */
   readonly isLoad: boolean;
+  /** Whether a read has brought them from a peer. */
+  readonly isExtra?: boolean;
 };
 
 export type PartialParts = {
@@ -109,6 +111,7 @@ export class PartialBlocks {
     try {
       if (!entry.isListed) return false;
       if (pages.isLoad) entry.isOnProbation = false;
+      if (pages.isExtra !== true) tiers.setExtra(entry, false);
       // Readers share this open file, so none looks for it by its name while it is renamed.
       const { handle, open: block } = await open.acquire(entry);
       return await this.#fill(entry, block.checksums, pages).finally(() => open.release(handle));
@@ -123,7 +126,7 @@ export class PartialBlocks {
   }
 
   /** Finds or creates the entry, and becomes a user of it. */
-  async #use({ blockId, blockBytes, bytes, isLoad }: Pages): Promise<BlockEntry> {
+  async #use({ blockId, blockBytes, bytes, isLoad, isExtra = false }: Pages): Promise<BlockEntry> {
     const { tiers, directories, reservations, commit } = this.#parts;
     const id = partialIdOf(blockId);
     if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
@@ -135,6 +138,7 @@ export class PartialBlocks {
         isPinned: false,
         isInUfs: true,
         isOnProbation: true,
+        isExtra,
       });
       const files = directories.at(reservation.directory);
       try {

@@ -25,6 +25,7 @@ export type Reservation = {
   readonly isPinned: boolean;
   readonly isInUfs: boolean;
   readonly isOnProbation: boolean;
+  readonly isExtra: boolean;
   /** The disks, for a block that may not go to memory. */
   readonly among: readonly number[] | undefined;
   /** Room reserved for the whole block before its first byte came; 0 if none was. */
@@ -95,11 +96,12 @@ export class Reservations {
   }
 
   /** An empty reservation, by which a partial block grows. */
-  beside({ id, directory, isOnProbation }: BlockEntry): Reservation {
+  beside({ id, directory, isOnProbation, isExtra }: BlockEntry): Reservation {
     return {
       blockId: id,
       directory,
       isOnProbation,
+      isExtra,
       bytes: 0,
       aheadBytes: 0,
       isPinned: false,
@@ -125,10 +127,11 @@ export class Reservations {
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
     const among =
       options.directory === undefined ? this.requiredDisks(options) : [options.directory];
-    const { isOnProbation = false } = options;
+    const { isOnProbation = false, isExtra = false } = options;
     const rest = {
       blockId,
       isOnProbation,
+      isExtra,
       isPinned,
       isInUfs,
       among,
@@ -142,8 +145,8 @@ export class Reservations {
       // With a leading spread, V8 would create hidden classes for each reservation.
       if (ahead !== null) return Object.assign(rest, ahead);
       const directory = await room.make(
-        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among },
-        (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish),
+        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among, isExtra },
+        (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish, isExtra),
         ({ victims }) => evict(victims),
       );
       return { directory, bytes, aheadBytes: 0, ...rest };
@@ -187,11 +190,21 @@ export class Reservations {
 
   async extend(reservation: Reservation, moreBytes: number): Promise<void> {
     const { tiers, room, evict, trim } = this.#parts;
-    const { blockId, directory, among, isPinned, waitSignal, waitMaxMs } = reservation;
+    const { blockId, directory, among, isPinned, waitSignal, waitMaxMs, isExtra } = reservation;
     const openBytes = reservation.bytes;
     await room.make(
-      { blockId, bytes: moreBytes, isPinned, waitSignal, waitMaxMs, directory, among, openBytes },
-      (nowMs, askBeforeMs) => tiers.extend(directory, moreBytes, nowMs, askBeforeMs),
+      {
+        blockId,
+        bytes: moreBytes,
+        isPinned,
+        waitSignal,
+        waitMaxMs,
+        directory,
+        among,
+        openBytes,
+        isExtra,
+      },
+      (nowMs, askBeforeMs) => tiers.extend(directory, moreBytes, nowMs, askBeforeMs, isExtra),
       ({ victims }) => {
         reservation.bytes += moreBytes;
         // No `await` before this call: the files of evicted blocks must count as leaving at once.
@@ -207,10 +220,10 @@ export class Reservations {
    */
   fit<T>(reservation: Reservation, lengthBytes: number, work: () => Promise<T>): Promise<T> {
     const { room, evict, trim, spareBytes } = this.#parts;
-    const { blockId, directory } = reservation;
+    const { blockId, directory, isExtra } = reservation;
     return untilItFits(work, async () => {
       const bytes = Math.max(1, lengthBytes);
-      const wish = { blockId, bytes, waitSignal: undefined, directory };
+      const wish = { blockId, bytes, waitSignal: undefined, directory, isExtra };
       const isFreed =
         spareBytes(directory) > 0 ||
         (await room.clear(wish, directory, ({ victims }) => evict(victims)));
@@ -222,12 +235,12 @@ export class Reservations {
   /** Lists the block, which is complete. */
   commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     const { tiers, clock } = this.#parts;
-    const { blockId, directory } = reservation;
+    const { blockId, directory, isOnProbation, isExtra } = reservation;
     const nowMs = clock.monotonicMs();
     const until = reservation.isPinned ? nowMs + PIN_GRACE_MS : 0;
     this.#writing.delete(blockId);
     this.#aheadBytes -= reservation.aheadBytes;
-    const block = { id: blockId, directory, lengthBytes, isOnProbation: reservation.isOnProbation };
+    const block = { id: blockId, directory, lengthBytes, isOnProbation, isExtra };
     const entry = tiers.commit(block, reservation.bytes, until);
     entry.isExposed = reservation.isExposed;
     entry.isGrowing = reservation.isGrowing === true;

@@ -29,6 +29,7 @@ import {
 } from "./block_entry.ts";
 import { DirectoryQuotas, type DirectorySpec, type PlacementWish } from "./directory_quotas.ts";
 import { type EvictionOrder, LruOrder } from "./eviction/eviction_order.ts";
+import { ExtrasFirst } from "./eviction/extras_first.ts";
 
 /** Blocks that a waiting writer asks about each time. */
 const KEPT_MAX = 64;
@@ -53,6 +54,8 @@ export type SearchTimes = {
    * asked about.
    */
   readonly askBeforeMs: number;
+  /** Whether the room is for an extra replica. */
+  readonly isExtra?: boolean;
 };
 
 /** Uses after which a block in a lower tier is hot. The first may be a scan that never returns. */
@@ -66,7 +69,8 @@ export class StorageTiers {
   readonly quotas: DirectoryQuotas;
   readonly #entries = new Map<BlockId, BlockEntry>();
   /** Blocks that nobody uses, next to be evicted first. */
-  readonly #idle: EvictionOrder;
+  readonly #idle: ExtrasFirst;
+  readonly #nowMs: () => number;
   /** Idle blocks below the highest tier that are used often; the last one was used last. */
   readonly #hot = new Set<BlockEntry>();
   /**
@@ -78,9 +82,14 @@ export class StorageTiers {
   #parkedBytes = 0;
   #neededBytes = 0;
 
-  constructor(directories: readonly DirectorySpec[], order: EvictionOrder = new LruOrder()) {
+  constructor(
+    directories: readonly DirectorySpec[],
+    order: EvictionOrder = new LruOrder(),
+    nowMs = () => 0,
+  ) {
     this.quotas = new DirectoryQuotas(directories);
-    this.#idle = order;
+    this.#idle = new ExtrasFirst(order);
+    this.#nowMs = nowMs;
   }
 
   /** Length of the blocks of complete files that nobody is about to persist, as far as is known. */
@@ -127,10 +136,15 @@ export class StorageTiers {
     nowMs: number,
     askBeforeMs: number,
     wish: PlacementWish = {},
+    isExtra = false,
   ): Placement | Questions | null {
     const directory = this.quotas.best(sizeBytes, wish);
     if (directory !== null) return this.#placeFree(directory, sizeBytes);
-    return this.#evictFor(wish.among ?? this.quotas.all, sizeBytes, { nowMs, askBeforeMs });
+    return this.#evictFor(wish.among ?? this.quotas.all, sizeBytes, {
+      nowMs,
+      askBeforeMs,
+      isExtra,
+    });
   }
 
   #placeFree(directory: number, sizeBytes: number): Placement {
@@ -144,9 +158,10 @@ export class StorageTiers {
     moreBytes: number,
     nowMs: number,
     askBeforeMs: number,
+    isExtra = false,
   ): Placement | Questions | null {
     if (this.quotas.canTake(directory, moreBytes)) return this.#placeFree(directory, moreBytes);
-    return this.#evictFor([directory], moreBytes, { nowMs, askBeforeMs });
+    return this.#evictFor([directory], moreBytes, { nowMs, askBeforeMs, isExtra });
   }
 
   /**
@@ -225,7 +240,7 @@ export class StorageTiers {
     }
     if (gains.size === 0) return null;
     const { nowMs, askBeforeMs } = times;
-    for (const entry of this.#idle) {
+    for (const entry of times.isExtra === true ? this.#idle.spare(nowMs) : this.#idle) {
       if (entry === end) return null;
       if (entry.isMoving) continue;
       const { isExpendable } = entry;
@@ -258,12 +273,27 @@ export class StorageTiers {
       return { kind: "asking", blocks: this.undecided(times, QUESTIONS_MIN, directory) };
     for (const victim of victims) {
       this.#unlist(victim);
-      this.#idle.noteEvicted?.(victim);
+      this.#idle.noteEvicted(victim);
     }
     const freed = victims.reduce((sum, victim) => sum + victim.lengthBytes, 0);
     this.quotas.release(directory, freed);
     this.quotas.charge(directory, sizeBytes);
     return { kind: "placed", directory, victims };
+  }
+
+  /** Whether a new block would evict one that is not extra, and was used since a time. */
+  wouldDisplace(sizeBytes: number, usedSinceMs: number): boolean {
+    if (this.quotas.best(sizeBytes, {}) !== null) return false;
+    const [next] = this.#idle;
+    return next === undefined || (!next.isExtra && next.isUsedSince(usedSinceMs));
+  }
+
+  setExtra(entry: BlockEntry, isExtra: boolean): void {
+    if (entry.isExtra === isExtra) return;
+    const isIdle = entry.isListed && entry.users === 0 && !this.#parked.has(entry);
+    this.#idle.delete(entry);
+    entry.isExtra = isExtra;
+    if (isIdle) this.#idle.add(entry);
   }
 
   isPinned(entry: BlockEntry): boolean {
@@ -386,7 +416,7 @@ export class StorageTiers {
    * files decides about it earlier; 0 for no protection
    */
   commit(
-    block: BlockFacts & { readonly isOnProbation?: boolean },
+    block: BlockFacts & { readonly isOnProbation?: boolean; readonly isExtra?: boolean },
     reservedBytes: number,
     protectedUntilMs: number,
   ): BlockEntry {
@@ -394,6 +424,7 @@ export class StorageTiers {
     this.quotas.release(block.directory, reservedBytes - block.lengthBytes);
     const entry = new BlockEntry(block);
     entry.isOnProbation = block.isOnProbation === true;
+    entry.isExtra = block.isExtra === true;
     if (protectedUntilMs > 0)
       entry.protection = { untilMs: protectedUntilMs, persistedAtMs: Infinity };
     return this.#list(entry);
@@ -416,6 +447,7 @@ export class StorageTiers {
   #list(entry: BlockEntry): BlockEntry {
     invariant(!this.#entries.has(entry.id), "a block is listed once");
     this.#entries.set(entry.id, entry);
+    entry.noteUsed(this.#nowMs());
     this.#idle.add(entry);
     if (entry.protection !== null) this.#protected.add(entry);
     return entry;
@@ -448,6 +480,7 @@ export class StorageTiers {
     entry.users--;
     invariant(entry.users >= 0, "a block is left as often as it was used");
     if (entry.users > 0) return false;
+    entry.noteUsed(this.#nowMs());
     if (entry.isListed) this.#idle.add(entry);
     if (entry.uses >= HOT_USES) this.setHot(entry, true);
     return !entry.isListed;
@@ -492,6 +525,7 @@ export class StorageTiers {
       if (files.has(fileIdOfBlock(entry.id))) continue;
       this.#unpark(entry);
       this.#idle.add(entry);
+      entry.noteUsed(nowMs);
     }
   }
 }

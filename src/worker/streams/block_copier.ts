@@ -6,6 +6,7 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { ReadDeps } from "./block_source.ts";
@@ -99,7 +100,8 @@ export class BlockCopier {
     const { place } = await storeFiles.locate(this.#blockId);
     if (place === null) return;
     const promisedBytes = this.#lengthBytes;
-    const block = coldBlockOf(this.#blockId, { ...place, noCache: true }, promisedBytes);
+    const uncached = coldBlockOf(this.#blockId, { ...place, noCache: true }, promisedBytes);
+    const block = { ...uncached, nextRouting: Routing.DIRECT };
     const buffer = Buffer.allocUnsafe(Math.min(promisedBytes, SLOT_BYTES));
     while (this.#leftBytes > 0) {
       const startBytes = this.#positionBytes;

@@ -1,24 +1,26 @@
 /**
- * Sources of a block's bytes for a read: the block on this worker, or the file in the under store.
+ * Sources of a block's bytes for a read: the block on this worker, or the fetcher.
  * @module
  */
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { Timers } from "../../world/ports.ts";
 import { withTimeLimit } from "../../world/waiting.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
+import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
+import type { Peers } from "../peers/peers.ts";
+import type { RoutedRequest, Router } from "../peers/router.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { BlockOwners } from "./block_owners.ts";
 import { type CacheJobs, isInUfs } from "./cache_jobs.ts";
-import { readCached } from "./cached_batch.ts";
+import { isOfPeer, readCached } from "./cached_batch.ts";
 import type { FramePool } from "./chunk_codec.ts";
 import { ColdSource } from "./cold_source.ts";
 import type { DataAccess } from "./data_access.ts";
-import type { Peers } from "./peers.ts";
 import type { Located, StoreFiles } from "./store_files.ts";
 
 const LOCATE_TIMEOUT_MS = 500;
@@ -29,8 +31,7 @@ export type ReadDeps = {
   readonly frames: FramePool;
   readonly storeFiles: StoreFiles;
   readonly fetcher: Fetcher;
-  /** Null: no read is relayed. */
-  readonly owners: BlockOwners | null;
+  readonly router: Router;
   readonly peers: Peers;
   readonly jobs: CacheJobs;
   readonly counters: WorkerCounters;
@@ -39,15 +40,16 @@ export type ReadDeps = {
   readonly onEvent: (event: DataEvent) => void;
 };
 
-export type BlockRange = {
+export type BlockRange = RoutedRequest & {
   readonly blockId: BlockId;
   readonly startBytes: number;
   readonly endBytes: number;
   readonly chunkBytes: number;
   readonly ufs: OpenUfsBlockOptions | null;
-  /** Alluxio's client acknowledges each chunk, and does not know the owners of blocks. */
-  readonly isOfAlluxio: boolean;
 };
+
+/** From where bytes came for this read. Those that were read ahead for it are no hit. */
+export type Origin = "cache" | "peer" | "store";
 
 /** Messages ready to be sent, and how many bytes of the block they carry. */
 export type Batch = {
@@ -57,7 +59,7 @@ export type Batch = {
     /** To be called once the transport has sent the message. Null: nothing to release. */
     readonly release: (() => void) | null;
   }[];
-  readonly isHit: boolean;
+  readonly origin: Origin;
   readonly lengthBytes: number;
 };
 
@@ -80,14 +82,18 @@ export interface BlockSource {
  */
 export async function openSource(range: BlockRange, deps: ReadDeps): Promise<BlockSource> {
   const { blockId, ufs } = range;
+  const isReadAhead =
+    isInUfs(ufs) && !isOfPeer(range) && deps.fetcher.follows(blockId, ufs, range.startBytes);
+  const followed = isReadAhead ? await routed(range, ufs, deps) : null;
   try {
     const reader = await deps.store.openReader(blockId);
-    if (reader !== null) return localSource(reader, range, deps);
+    if (reader !== null) return localSource(reader, range, followed, deps);
   } catch (error) {
     if (!isSomewhereElse(error, range)) throw error;
     deps.onEvent({ kind: "readFellBack", blockId, reason: error.message });
   }
   if (isInUfs(ufs)) return openUfsSource(range, ufs, deps);
+  if (range.routing === Routing.HOLDER) throw notHere(blockId);
   const { currentId, place } = await locate(range, deps);
   if (currentId !== blockId) {
     // Alluxio's client may ask for more than the block had.
@@ -97,7 +103,11 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
   // Alluxio's client names the store only for a file that was persisted when it opened it.
   if (range.ufs !== null && place !== null)
     return openUfsSource(range, { ...place, noCache: range.ufs.noCache }, deps);
-  throw new RockpoolError(
+  throw notHere(blockId);
+}
+
+function notHere(blockId: BlockId): RockpoolError {
+  return new RockpoolError(
     "NOT_FOUND",
     `Block ${blockId} is not on this worker`,
     "Read it from another worker that has it",
@@ -122,12 +132,17 @@ export function isSomewhereElse(error: unknown, range: BlockRange): error is Roc
   );
 }
 
-function localSource(reader: BlockReader, range: BlockRange, deps: ReadDeps): BlockSource {
+function localSource(
+  reader: BlockReader,
+  range: BlockRange,
+  followed: ColdBlock | null,
+  deps: ReadDeps,
+): BlockSource {
   const endBytes = Math.min(range.endBytes, reader.lengthBytes);
   return {
     kind: "local",
     endBytes,
-    read: (startBytes) => readCached(reader, range, { startBytes, endBytes }, deps),
+    read: (startBytes) => readCached(reader, range, followed, { startBytes, endBytes }, deps),
     close: () => reader.close(),
   };
 }
@@ -137,7 +152,11 @@ async function openUfsSource(
   ufs: OpenUfsBlockOptions,
   deps: ReadDeps,
 ): Promise<BlockSource> {
-  const isRelayed = range.isOfAlluxio && ufs.noCache !== true;
-  const owner = isRelayed ? await deps.owners?.of(range.blockId) : null;
-  return new ColdSource(range, ufs, owner ?? null, deps);
+  const block = await routed(range, ufs, deps);
+  if (block === null) throw notHere(range.blockId);
+  return new ColdSource(range, ufs, block, deps);
+}
+
+function routed(range: BlockRange, ufs: OpenUfsBlockOptions, { router }: ReadDeps) {
+  return router.route(coldBlockOf(range.blockId, ufs, range.endBytes), range);
 }

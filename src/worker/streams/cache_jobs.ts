@@ -78,6 +78,7 @@ export class CacheJobs {
    */
   cache(wish: CacheWish): Promise<void> {
     const { blockId, lengthBytes } = wish;
+    if (!wish.isPassive) this.#deps.store.setExtra(blockId, false);
     if (this.#deps.store.has(blockId)) return Promise.resolve();
     // No file has an empty block. If one were stored, readers would take it for the whole block.
     if (lengthBytes <= 0)
@@ -88,8 +89,9 @@ export class CacheJobs {
         ),
       );
     const known = this.#jobs.get(blockId);
-    // A passive job may fail where this one would go to the under store.
-    if (known?.wish.isPassive && !wish.isPassive) return known.done.catch(() => this.cache(wish));
+    // A passive job makes only an extra replica, and does not go to the under store.
+    if (known?.wish.isPassive && !wish.isPassive)
+      return Promise.allSettled([known.done]).then(() => this.cache(wish));
     if (known !== undefined) return known.done;
     const mountId = wish.ufs?.mountId ?? null;
     const line = this.#lines.get(mountId) ?? { runningCount: 0, queue: [] };
@@ -126,12 +128,10 @@ export class CacheJobs {
    */
   cacheSoon(wish: CacheWish): void {
     if (wish.source === null && !this.#deps.fillsBlocks) return;
-    this.cache({ ...wish, ufs: this.#deps.fillsBlocks ? wish.ufs : null, isPassive: true }).catch(
-      (error: unknown) => {
-        const reason = messageOf(error);
-        this.#deps.onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
-      },
-    );
+    this.cache({ ...wish, isPassive: true }).catch((error: unknown) => {
+      const reason = messageOf(error);
+      this.#deps.onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
+    });
   }
 
   /** Fails the waiting jobs, and resolves when the running ones have ended. */
@@ -163,33 +163,24 @@ export class CacheJobs {
   }
 
   async #fetch(wish: CacheWish): Promise<void> {
-    const { source, ufs, blockId } = wish;
-    if (source === null && !isInUfs(ufs))
-      throw new RockpoolError("NOT_FOUND", `No source to cache block ${blockId} from`);
-    if (source !== null) {
-      try {
-        await this.#copyFrom(source, wish);
-        return;
-      } catch (error) {
-        if (!isInUfs(ufs) || !isRockpoolError(error)) throw error;
-        // The other worker may have lost the block meanwhile: it is read from the under store
-        // instead.
-        if (error.status === "RESOURCE_EXHAUSTED" || error.status === "ALREADY_EXISTS") throw error;
-      }
+    const { source, ufs, blockId, lengthBytes, isPassive = false } = wish;
+    const { fetcher, fillsBlocks } = this.#deps;
+    if (isInUfs(ufs)) {
+      const block = coldBlockOf(blockId, { ...ufs, blockSize: lengthBytes, noCache: false }, 0);
+      const sources = { holder: source ?? undefined, isPeerOnly: isPassive && !fillsBlocks };
+      const purpose = isPassive && source !== null ? "passive" : "load";
+      return fetcher.load({ ...block, ...sources }, purpose);
     }
-    if (!isInUfs(ufs)) return;
-    const whole = { ...ufs, blockSize: wish.lengthBytes, noCache: false };
-    await this.#deps.fetcher.load(coldBlockOf(blockId, whole, wish.lengthBytes));
+    if (source !== null) return this.#replicate(source, wish);
+    throw new RockpoolError("NOT_FOUND", `No source to cache block ${blockId} from`);
   }
 
-  async #copyFrom(
+  /** A block that no under store has is written like a client's: it may become the only replica. */
+  async #replicate(
     source: BlockAddress,
     { blockId, lengthBytes, isPassive = false }: CacheWish,
   ): Promise<void> {
     const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
-    // The source may have only some pages. That must show before blocks are evicted for the copy.
-    const lastByte = { blockId, lengthBytes, offsetBytes: lengthBytes - 1 };
-    if (isPassive) await this.#deps.peers.readBlock(source, lastByte, async () => {});
     const writer = await this.#deps.store.createWriter(blockId, options);
     try {
       const block = { blockId, lengthBytes, offsetBytes: 0 };

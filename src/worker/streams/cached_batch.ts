@@ -1,13 +1,13 @@
 /**
- * Turns cached bytes into messages for a reader, and counts them as hit or miss.
+ * Turns cached bytes into messages for a reader.
  * @module
  */
-import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
+import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Span } from "../fetch/extents.ts";
 import type { Demand } from "../fetch/fetcher.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { Batch, BlockRange, ReadDeps } from "./block_source.ts";
-import { isInUfs } from "./cache_jobs.ts";
 
 /** Clients may ask for chunks of one byte, so bounding a batch's bytes is not enough. */
 const BATCH_MESSAGES_MAX = 64;
@@ -27,37 +27,40 @@ export function demandOf(
   return { startBytes, endBytes, promisedBytes, firstBytes: range.startBytes };
 }
 
-/** Bytes that were read ahead for this very reader are a miss. */
-function countRead(range: BlockRange, span: Span, { fetcher, counters }: ReadDeps): boolean {
-  const { blockId, ufs } = range;
-  const isFollowed = isInUfs(ufs) && fetcher.follows(blockId, ufs, span.startBytes);
-  const block = isFollowed ? coldBlockOf(blockId, ufs, range.endBytes) : null;
-  const isHit = block === null || !fetcher.noteCachedRead(block, demandOf(range, block, span));
-  counters[isHit ? "bytesReadLocal" : "bytesReadUfs"] += span.endBytes - span.startBytes;
-  return isHit;
+export function isOfPeer({ routing }: BlockRange): boolean {
+  return routing === Routing.OWNER || routing === Routing.CHILD;
 }
 
-/** Reads the first bytes of a span, as many as fit into a slot. */
+/**
+ * Reads the first bytes of a span, as many as fit into a slot.
+ * @param followed the block, if read-ahead may follow this reader
+ */
 export async function readCached(
   reader: BlockReader,
   range: BlockRange,
+  followed: ColdBlock | null,
   span: Span,
   deps: ReadDeps,
 ): Promise<Batch> {
   const { startBytes } = span;
   if (reader.isFar) await reader.fetch(startBytes);
   const { messages, lengthBytes } = await readMessages(reader, span, range.chunkBytes, deps);
-  const isHit = countRead(range, { startBytes, endBytes: startBytes + lengthBytes }, deps);
-  return { messages, lengthBytes, isHit };
+  const served = { startBytes, endBytes: startBytes + lengthBytes };
+  if (
+    followed === null ||
+    !deps.fetcher.noteCachedRead(followed, demandOf(range, followed, served))
+  )
+    return { messages, lengthBytes, origin: "cache" };
+  return { messages, lengthBytes, origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
 }
 
-/** As {@link readCached}, without counting. */
+/** As {@link readCached}, without read-ahead. */
 export async function readMessages(
   reader: BlockReader,
   { startBytes, endBytes }: Span,
   chunkBytes: number,
   { slots, frames }: Pick<ReadDeps, "slots" | "frames">,
-): Promise<Omit<Batch, "isHit">> {
+): Promise<Omit<Batch, "origin">> {
   const slot = slots.take() ?? (await slots.whenFree());
   const release = () => slots.release(slot);
   let isKept = false;

@@ -12,6 +12,7 @@ import type { RpcChannel } from "../../rpc/channel.ts";
 import { openChannel } from "../../rpc/channel.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { CLUSTER_FILE } from "../masters/home_cluster.ts";
+import { PLACEMENT_FILE } from "../masters/placement_id.ts";
 import type { Fixture } from "../worker_fixture.ts";
 import { SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
 
@@ -157,7 +158,8 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
     readdirSync(folder).filter((name) => statSync(join(folder, name)).isFile());
   await until(isQuiet);
   await until(() => names(join(blocksFolder, "temp")).length === 0);
-  const blocks = () => names(blocksFolder).filter((name) => name !== CLUSTER_FILE);
+  const blocks = () =>
+    names(blocksFolder).filter((name) => name !== CLUSTER_FILE && name !== PLACEMENT_FILE);
   const sizeOf = (name: string) => statSync(join(blocksFolder, name)).size;
   await until(
     () =>

@@ -1,26 +1,14 @@
 /**
- * Reads a block that is not whole on this worker: from its cached pages, from the worker that owns
- * it, or from the under store. A fault of the cache or of the owner never fails the read.
+ * Reads a block that is not whole on this worker: from its cached pages, or through the fetcher.
+ * A fault of the cache never fails the read.
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
 import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { BlockAddress } from "../api/worker_api.ts";
-import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
-import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
-import { demandOf, readCached } from "./cached_batch.ts";
-
-/** An owner that sends nothing for this long is bypassed. By then the masters name another one. */
-const OWNER_TIMEOUT_MS = 6000;
-
-/** The bytes that a call to the owner has yet to bring. */
-type Relay = {
-  readonly chunks: AsyncGenerator<Uint8Array, void>;
-  startBytes: number;
-  readonly endBytes: number;
-};
+import type { ColdBlock } from "../fetch/cold_block.ts";
+import type { Batch, BlockRange, BlockSource, Origin, ReadDeps } from "./block_source.ts";
+import { demandOf, isOfPeer, readCached } from "./cached_batch.ts";
 
 export class ColdSource implements BlockSource {
   readonly kind = "ufs";
@@ -29,58 +17,49 @@ export class ColdSource implements BlockSource {
   readonly #ufs: OpenUfsBlockOptions;
   readonly #block: ColdBlock;
   readonly #deps: ReadDeps;
-  #owner: BlockAddress | null;
-  #relay: Relay | null = null;
+  /** That of the last fetch. A peer's range is fetched at once, so its rest is no hit either. */
+  #origin: Origin = "cache";
 
-  /** @param owner another worker that fetches this block */
-  constructor(
-    range: BlockRange,
-    ufs: OpenUfsBlockOptions,
-    owner: BlockAddress | null,
-    deps: ReadDeps,
-  ) {
-    this.#block = coldBlockOf(range.blockId, ufs, range.endBytes);
-    this.endBytes = Math.min(range.endBytes, this.#block.lengthBytes);
-    this.#range = { ...range, ufs };
+  constructor(range: BlockRange, ufs: OpenUfsBlockOptions, block: ColdBlock, deps: ReadDeps) {
+    this.#block = block;
+    this.endBytes = Math.min(range.endBytes, block.lengthBytes);
+    this.#range = range;
     this.#ufs = ufs;
-    this.#owner = owner;
     this.#deps = deps;
   }
 
   async read(startBytes: number): Promise<Batch | null> {
-    const { fetcher, counters } = this.#deps;
+    const { fetcher } = this.#deps;
+    const [block, range] = [this.#block, this.#range];
     // A slot holds whole pages. Chunks end alike whether they are cached or not.
     const slotBytes = SLOT_BYTES - (startBytes % PAGE_BYTES);
-    const endBytes = Math.min(
-      this.endBytes,
-      startBytes + Math.min(slotBytes, this.#range.chunkBytes),
-    );
-    const cachedEnd = fetcher.cachedEnd(this.#block, { startBytes, endBytes });
+    const endBytes = Math.min(this.endBytes, startBytes + Math.min(slotBytes, range.chunkBytes));
+    const span = { startBytes, endBytes };
+    const cachedEnd = fetcher.cachedEnd(block, span);
     // Without an `await` after a miss: the pages could arrive meanwhile, and be fetched again.
-    let batch = cachedEnd > startBytes ? await this.#fromCache(startBytes, cachedEnd) : null;
-    if (this.#owner !== null) batch ??= await this.#fromOwner(this.#owner, startBytes);
-    if (batch !== null) return batch;
-    const demand = demandOf(this.#range, this.#block, { startBytes, endBytes });
-    return fetcher.read(this.#block, demand, (bytes) => {
-      counters.bytesReadUfs += bytes.length;
-      return bytes.length === 0 ? null : this.#batchOf(bytes);
-    });
+    const batch = cachedEnd > startBytes ? await this.#fromCache(startBytes, cachedEnd) : null;
+    if (!isOfPeer(range))
+      return batch ?? fetcher.read(block, demandOf(range, block, span), this.#batchOf);
+    if (batch !== null) return { ...batch, origin: this.#origin };
+    return fetcher.readForPeer(block, span, this.endBytes, this.#batchOf);
   }
 
   async close(): Promise<void> {
-    await this.#endRelay();
     const { fetcher, jobs } = this.#deps;
-    const { id: blockId, lengthBytes, isCached } = this.#block;
+    const { id: blockId, lengthBytes, isCached, relay } = this.#block;
+    // The waits of a chain would add up.
+    if (relay !== undefined && this.#origin !== "store") return;
     await fetcher.settled(this.#block);
-    if (isCached && this.#owner === null)
-      jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs });
+    if (isCached) jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs });
   }
 
-  #batchOf(bytes: Uint8Array): Batch {
+  readonly #batchOf = (bytes: Uint8Array, isFromPeer: boolean): Batch | null => {
     const { length: lengthBytes } = bytes;
+    if (lengthBytes === 0) return null;
+    this.#origin = isFromPeer ? "peer" : "store";
     const { message, release } = this.#deps.frames.framed(bytes);
-    return { messages: [{ message, release, lengthBytes }], lengthBytes, isHit: false };
-  }
+    return { messages: [{ message, release, lengthBytes }], lengthBytes, origin: this.#origin };
+  };
 
   async #fromCache(startBytes: number, endBytes: number): Promise<Batch | null> {
     const { store } = this.#deps;
@@ -96,50 +75,16 @@ export class ColdSource implements BlockSource {
           this.#deps.fetcher.cachedEnd(this.#block, { startBytes, endBytes }),
         );
         if (end <= startBytes) return null;
-        return await readCached(reader, this.#range, { startBytes, endBytes: end }, this.#deps);
+        const followed = isOfPeer(this.#range) ? null : this.#block;
+        const span = { startBytes, endBytes: end };
+        return await readCached(reader, this.#range, followed, span, this.#deps);
       } finally {
         await reader.close();
       }
     } catch (error) {
-      return this.#fallBack(error);
+      if (!isRockpoolError(error)) throw error;
+      this.#deps.onEvent({ kind: "readFellBack", blockId: id, reason: error.message });
+      return null;
     }
-  }
-
-  /**
-   * A request that the client will read to its end is relayed as it is. Of others each chunk is
-   * requested by itself, so that the owner reads ahead by what the client really takes.
-   */
-  async #fromOwner(owner: BlockAddress, offset: number): Promise<Batch | null> {
-    const { blockId, chunkBytes: chunkSize } = this.#range;
-    try {
-      if (this.#relay?.startBytes !== offset || this.#relay.endBytes === offset) {
-        await this.#endRelay();
-        const isOpenEnded = this.endBytes === this.#block.lengthBytes;
-        const length = Math.min(this.endBytes - offset, isOpenEnded ? chunkSize : Infinity);
-        const request = { blockId, offset, length, chunkSize, openUfsBlockOptions: this.#ufs };
-        const chunks = this.#deps.peers.chunks(owner, request, OWNER_TIMEOUT_MS);
-        this.#relay = { chunks, startBytes: offset, endBytes: offset + length };
-      }
-      const { value } = await this.#relay.chunks.next();
-      invariant(value !== undefined, "a worker sends all bytes of a range, or fails");
-      this.#relay.startBytes += value.length;
-      return this.#batchOf(value);
-    } catch (error) {
-      this.#owner = null;
-      this.#deps.owners?.suspect();
-      return this.#fallBack(error);
-    }
-  }
-
-  async #endRelay(): Promise<void> {
-    if (this.#relay === null) return;
-    const { chunks, startBytes, endBytes } = this.#relay;
-    await (startBytes === endBytes ? chunks.next() : chunks.return());
-  }
-
-  #fallBack(error: unknown): null {
-    if (!isRockpoolError(error)) throw error;
-    this.#deps.onEvent({ kind: "readFellBack", blockId: this.#block.id, reason: error.message });
-    return null;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { BlockPrefetch, type PrefetchedBlock } from "../../proto/gen/rockpool_internal.ts";
+import { BlockPrefetch, type PrefetchedBlock, Routing } from "../../proto/gen/rockpool_internal.ts";
 import { within } from "../../rpc/call_runner.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
@@ -17,8 +17,9 @@ import { requiredBlockId } from "./local_block.ts";
 const LOADED_MAX = 256;
 /** After this wait for all masters, the blocks are committed to the leader one by one. */
 const REPORT_WAIT_MS = 1000;
+const HINT = { routing: Routing.FORWARD, sourceId: undefined, position: 0, isOfAlluxio: false };
 
-export type PrefetchDeps = Pick<ReadDeps, "access" | "fetcher"> & {
+export type PrefetchDeps = Pick<ReadDeps, "access" | "fetcher" | "router"> & {
   readonly takesHints: boolean;
   /** Sends heartbeats now. @returns whether every master knows this worker's blocks */
   readonly report: () => Promise<boolean>;
@@ -30,7 +31,9 @@ export function prefetchTable(deps: PrefetchDeps): ServiceTable {
     if (isLoad === true) return { loadedIds: await load(blocks, context, deps) };
     for (const named of deps.takesHints ? blocks : []) {
       const block = await allowed(named, context, deps);
-      if (block !== null) deps.fetcher.prefetch(block);
+      const routed = block && (await deps.router.route(block, HINT));
+      // By now another worker may own it.
+      if (routed !== null && routed.relay === undefined) deps.fetcher.prefetch(routed);
     }
     return {};
   });

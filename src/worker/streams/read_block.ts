@@ -1,6 +1,6 @@
 /**
  * ReadBlock: sends a block's verified bytes as a stream of chunks. They come from this worker's
- * copy, or from the under store.
+ * copy, from a peer, or from the under store.
  *
  * A stream holds at most two batches of messages: one that is being sent, and the next. They stay
  * in their slots while enough of these are free. A client that acknowledges bytes is sent at most
@@ -12,18 +12,30 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { ReadRequest } from "../../proto/gen/block_worker.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { ReadMessage } from "../../rpc/read_messages.ts";
 import type { BidiHandler, Outbound } from "../../rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { Metered } from "../api/read_meter.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
-import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
+import type { Batch, BlockRange, BlockSource, Origin, ReadDeps } from "./block_source.ts";
 import { isSomewhereElse, openSource } from "./block_source.ts";
 import { forJava } from "./java_errors.ts";
 import { ReadProgress } from "./read_progress.ts";
 
+const COUNTERS = {
+  cache: "bytesReadLocal",
+  peer: "bytesReadPeers",
+  store: "bytesReadUfs",
+} as const;
+
+/** A handover must not keep a decommissioned worker busy: its readers have other sources. */
+export function activeCountOf({ routing }: Pick<ReadMessage, "routing">): number {
+  return routing === Routing.HOLDER ? 0 : 1;
+}
+
 /** @throws RockpoolError INVALID_ARGUMENT */
-export function rangeOf(request: ReadRequest): BlockRange {
+export function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
   const { blockId, offset = 0, length = 0, chunkSize } = request;
   if (blockId === undefined || offset < 0 || length <= 0)
     throw new RockpoolError(
@@ -37,6 +49,9 @@ export function rangeOf(request: ReadRequest): BlockRange {
     endBytes: offset + length,
     chunkBytes: Math.max(1, Math.min(chunkSize ?? SLOT_BYTES, SLOT_BYTES)),
     ufs: request.openUfsBlockOptions ?? null,
+    routing: request.routing ?? Routing.DIRECT,
+    sourceId: request.sourceId,
+    position: request.position ?? 0,
     isOfAlluxio: request.positionShort !== undefined, // no other client sends this field
   };
 }
@@ -63,7 +78,7 @@ export function readBlockHandler(
     if (first.value.promote === true) deps.store.promote(range.blockId);
     const progress = new ReadProgress();
     void progress.follow(iterator); // never rejects; ends with the client's stream
-    deps.counters.readsActive++;
+    deps.counters.readsActive += activeCountOf(range);
     const read = new BlockRead(range, progress, out, deps);
     try {
       await read.run();
@@ -72,8 +87,10 @@ export function readBlockHandler(
       const isFinal = isArchived && !(await isElsewhere(range.blockId, deps));
       await fail(isFinal ? archived(error, knowsRefusals) : error);
     } finally {
-      deps.counters.readsActive--;
-      deps.reads?.record(range.blockId, read.sentBytes, read.isHit);
+      deps.counters.readsActive -= activeCountOf(range);
+      // A relayed read is recorded by the peer that has served it.
+      if (read.origin !== "peer")
+        deps.reads?.record(range.blockId, read.sentBytes, read.origin === "cache");
       await read.close();
     }
   };
@@ -116,8 +133,8 @@ class BlockRead {
   readonly #deps: ReadDeps;
   #source: BlockSource | null = null;
   #position: number;
-  /** Whether all bytes so far came from the cache. */
-  isHit = true;
+  /** That of the first miss. */
+  origin: Origin = "cache";
   /** The batch after the one being sent. */
   #ahead: Promise<Batch | null> | null = null;
 
@@ -175,7 +192,8 @@ class BlockRead {
 
   async #send(batch: Batch): Promise<void> {
     const next = this.#position + batch.lengthBytes;
-    this.isHit &&= batch.isHit;
+    if (this.origin === "cache") this.origin = batch.origin;
+    this.#deps.counters[COUNTERS[batch.origin]] += batch.lengthBytes;
     if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
       this.#ahead.catch(() => {}); // thrown where the batch is awaited

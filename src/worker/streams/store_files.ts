@@ -16,7 +16,7 @@
 
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
+import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../common/ids.ts";
 import { isBlockStored, serialOf, storedRevisionIn } from "../../common/revisions.ts";
 import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
@@ -29,12 +29,7 @@ import {
   versionOfFile,
 } from "../../ufs/version.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
-import type {
-  ColdBlock,
-  FileLayout,
-  StorePlace as Place,
-  StoreReads,
-} from "../fetch/cold_block.ts";
+import type { ColdBlock, FileLayout, StorePlace as Place } from "../fetch/cold_block.ts";
 import type { Attempt } from "../fetch/range_scheduler.ts";
 import type { Mounts } from "./mounts.ts";
 
@@ -48,6 +43,7 @@ type FileFacts = {
   readonly blockBytes: number;
   /** Whether the file still has the path that was opened. */
   readonly isInPlace: boolean;
+  readonly isPersisted?: boolean;
   /** Set for an edited file, where the answer holds for one block only. */
   readonly block?: { readonly id: BlockId; readonly offsetBytes: number };
 };
@@ -74,10 +70,10 @@ type Memo = {
 type Range = {
   readonly into: Uint8Array;
   readonly positionBytes: number;
-  readonly attempt: Attempt;
+  readonly attempt: Pick<Attempt, "signal" | "onThrottled">;
 };
 
-export class StoreFiles implements StoreReads {
+export class StoreFiles {
   readonly #mounts: Pick<Mounts, "locate">;
   readonly #calls: Pick<LeaderCalls, "unary">;
   readonly #known = new BoundedMap<InodeId | BlockId, Memo>(KNOWN_MAX);
@@ -93,7 +89,7 @@ export class StoreFiles implements StoreReads {
     block: ColdBlock,
     into: Uint8Array,
     positionBytes: number,
-    attempt: Attempt,
+    attempt: Range["attempt"],
   ): Promise<number> {
     const { id: blockId, place } = block;
     const range = { into, positionBytes, attempt };
@@ -131,6 +127,20 @@ export class StoreFiles implements StoreReads {
     return { currentId, place: { mountId, ufsPath, offsetInFile, blockSize } };
   }
 
+  /** Whether the masters say that the under store has a block, with this length. */
+  async isStored({ id, place, lengthBytes, fingerprint }: ColdBlock): Promise<boolean> {
+    if (fingerprint !== undefined) return true;
+    const file = { id: fileIdOfBlock(id), blockId: id, ufsPath: place.ufsPath ?? "" };
+    const { told, layout } = await this.#learn(file);
+    if (told.isPersisted === true && layout !== null) {
+      const restBytes = layout.lengthBytes - sequenceOf(id) * layout.blockBytes;
+      return lengthBytes === Math.min(layout.blockBytes, restBytes);
+    }
+    const located = await this.locate(id);
+    return located.currentId === id && located.place?.blockSize === lengthBytes;
+  }
+
+  /** As the masters have told it for an earlier read; else null. */
   layoutOf(blockId: BlockId): FileLayout | null {
     return this.#memoOf(blockId)?.layout ?? null;
   }
@@ -270,6 +280,7 @@ export class StoreFiles implements StoreReads {
         lengthBytes: info?.length,
         blockBytes: info?.blockSizeBytes ?? 0,
         isInPlace: (info?.ufsPath ?? ufsPath) === ufsPath,
+        isPersisted: info?.persistenceState === "PERSISTED",
       };
       if (editedBlock === undefined) return known;
       const block = { id: blockId, offsetBytes: editedBlock.index * known.blockBytes };

@@ -13,6 +13,8 @@
 import type { BlockEntry } from "../block_entry.ts";
 
 export interface EvictionOrder {
+  /** If the order merges several lists: these, each with the least recently used block first. */
+  readonly lists?: readonly Iterable<BlockEntry>[];
   /** Adds a block that was just used. */
   add(entry: BlockEntry): void;
   delete(entry: BlockEntry): void;

@@ -48,7 +48,7 @@ test("a scan of ten times the cache keeps the hot set", () => {
     }
 });
 
-test("repeated passes over 1.5 times the cache hit at least 40 %, in order or shuffled", () => {
+test("repeated passes over 1.5 times the cache hit at least half, in order or shuffled", () => {
   for (const isShuffled of [false, true]) {
     const read = cache();
     const all = blocks(0, 1.5 * CACHE_BLOCKS);
@@ -56,9 +56,16 @@ test("repeated passes over 1.5 times the cache hit at least 40 %, in order or sh
     for (let pass = 1; pass < 8; pass++) {
       const rank = (number: number) => Number(mixBits(BigInt(pass * 1000 + number)));
       const hits = read(isShuffled ? all.toSorted((a, b) => rank(a) - rank(b)) : all);
-      assert.ok(hits >= 0.4, `${hits} in pass ${pass}`);
+      assert.ok(hits >= 0.5, `${hits} in pass ${pass}`);
     }
   }
+});
+
+test("a new dataset above the cache's size takes over from an abandoned one", () => {
+  const read = cache();
+  for (let pass = 0; pass < 2; pass++) read(blocks(0, CACHE_BLOCKS));
+  const hits = Array.from({ length: 6 }, () => read(blocks(1000, 1.5 * CACHE_BLOCKS)));
+  assert.ok((hits.at(-1) ?? 0) >= 0.5, hits.join());
 });
 
 test("loaded or written blocks displace a former hot set at once", () => {

@@ -18,9 +18,9 @@ import { mixBits } from "../../../common/placement.ts";
 import type { BlockEntry } from "../block_entry.ts";
 import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
 
-const MAIN_SHARE = 0.8;
+const MAIN_SHARE = 0.9;
 /** Lower than MAIN_SHARE, because blocks in use are in neither list. */
-const FILL_SHARE = 0.7;
+const FILL_SHARE = 0.88;
 /** Above 1, because the reads of one pass overlap a little. */
 const REUSE_FACTOR = 1.5;
 /** In shuffled passes, the coldest block may wait for up to two of them, and is still wanted. */
@@ -32,6 +32,7 @@ type CacheSize = { readonly evictableCapacityBytes: number; readonly blockCount:
 export class LirsOrder implements EvictionOrder {
   readonly #main = new LruOrder();
   readonly #probation = new LruOrder();
+  readonly lists = [this.#probation, this.#main];
   readonly #history = new History();
   readonly #size: () => CacheSize;
   #now = 0;

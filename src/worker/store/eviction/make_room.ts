@@ -16,6 +16,7 @@ import type { Clock, Timers } from "../../../world/ports.ts";
 import type { BlockEntry, Placement, Questions } from "../block_entry.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 import { AwaitedFiles } from "./awaited_files.ts";
+import { NO_SPARE_SPACE } from "./extras_first.ts";
 import type { FileState, FileStatePort } from "./file_states.ts";
 import { NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
 import { type Outlook, WaitingWriters } from "./waiting_writers.ts";
@@ -66,6 +67,8 @@ export type RoomWish = {
   readonly openBytes?: number | undefined;
   /** Whether the block is written with pin-on-create; false when left out. */
   readonly isPinned?: boolean;
+  /** Whether it is an extra replica, for which no block is moved. */
+  readonly isExtra?: boolean;
 };
 
 export type RoomMakerDeps = {
@@ -177,6 +180,8 @@ export class RoomMaker {
           if (!this.#writers.holders(nowMs).has(fileIdOfBlock(wish.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
+        } else if (wish.isExtra === true) {
+          throw NO_SPARE_SPACE;
         } else if (!(await this.#deps.moveAway(wish.bytes, this.#candidates(wish)))) {
           const isWaiting = endWait !== null;
           if (wish.waitSignal !== undefined)
@@ -220,7 +225,7 @@ export class RoomMaker {
         (nowMs, askBeforeMs) => {
           // Also charges the room that is free by the books: on the full disk it is taken.
           chargedBytes = Math.max(0, quotas.freeBytes(directory)) + wish.bytes;
-          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs);
+          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs, wish.isExtra);
         },
         take,
       );

@@ -25,6 +25,7 @@ export class Fetching implements Workload {
   readonly #context: Context;
   readonly #dice: Dice;
   readonly #files: FileSystem;
+  readonly #readers: FileSystem[] = [];
   readonly #ports: Ports;
   /** The newest first. */
   readonly #versions: Version[] = [];
@@ -58,8 +59,10 @@ export class Fetching implements Workload {
     return this.#versions[0] ?? assert.fail("there is no file");
   }
 
-  start(): Promise<void> {
-    return this.#replace();
+  async start(): Promise<void> {
+    for (const hostName of ["elsewhere", "worker1", "worker2"])
+      this.#readers.push(await this.#context.cluster.connect({ hostName }));
+    await this.#replace();
   }
 
   finish(): Promise<void> {
@@ -81,7 +84,8 @@ export class Fetching implements Workload {
   ): Promise<void> {
     this.#context.note(`${start}-${end}`);
     try {
-      const seen = await this.#files.openKnown(version.status, readType).readAt(start, end - start);
+      const file = this.#dice.pick(this.#readers).openKnown(version.status, readType);
+      const seen = await file.readAt(start, end - start);
       assert.ok(version.bytes.subarray(start, end).equals(seen), `wrong bytes at ${start}-${end}`);
     } catch (error) {
       if (!version.isGone || !isRockpoolError(error)) throw error;

@@ -16,6 +16,7 @@ import { claims } from "./claims.ts";
 import { coherence } from "./coherence.ts";
 import { Conditions } from "./conditions.ts";
 import { Fetching } from "./fetching.ts";
+import { Fleet } from "./fleet.ts";
 import { Freshness } from "./freshness.ts";
 import { Jobs } from "./jobs.ts";
 import { Leases } from "./leases.ts";
@@ -68,6 +69,11 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
     stepCount: 5,
     create: (context) => new Checkpoints(context),
     needs: { mountWriteType: "ASYNC_THROUGH" },
+  },
+  fleet: {
+    stepCount: 6,
+    create: (context) => new Fleet(context),
+    needs: { workers: 4, store: "bucket" },
   },
 };
 const STEP_MAX_MS = 200_000;

@@ -6,9 +6,7 @@
  * Silence only changes the order of workers. It never fails a call that has nowhere else to go.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { addressKey } from "./block_policy.ts";
+import { RockpoolError } from "../common/errors.ts";
 
 /** Interval at which a waiting stream checks its worker. */
 export const CHECK_MS = 200;
@@ -17,20 +15,26 @@ const MISSED_CHECKS_MAX = 4;
 
 type Suspect = { missedChecks: number; checkedMs: number; isPinged: boolean };
 
-export class WorkerLiveness {
-  readonly #ping: (address: WorkerNetAddress) => Promise<void>;
+export class WorkerLiveness<Address> {
+  readonly #keyOf: (address: Address) => string;
+  readonly #ping: (address: Address) => Promise<void>;
   readonly #nowMs: () => number;
   /** Workers that were pinged and have not answered since. */
   readonly #suspects = new Map<string, Suspect>();
 
-  constructor(ping: (address: WorkerNetAddress) => Promise<void>, nowMs = () => performance.now()) {
+  constructor(
+    keyOf: (address: Address) => string,
+    ping: (address: Address) => Promise<void>,
+    nowMs = () => performance.now(),
+  ) {
+    this.#keyOf = keyOf;
     this.#ping = ping;
     this.#nowMs = nowMs;
   }
 
   /** Pings a worker for which a stream waits. @returns whether it is silent */
-  check(address: WorkerNetAddress): boolean {
-    const key = addressKey(address);
+  check(address: Address): boolean {
+    const key = this.#keyOf(address);
     const nowMs = this.#nowMs();
     const suspect = this.#suspects.get(key) ?? {
       missedChecks: -1,
@@ -48,13 +52,13 @@ export class WorkerLiveness {
   }
 
   /** Like `check`, but sends nothing to a worker that is not suspected. */
-  isSilent(address: WorkerNetAddress): boolean {
+  isSilent(address: Address): boolean {
     return (
-      this.#suspects.size > 0 && this.#suspects.has(addressKey(address)) && this.check(address)
+      this.#suspects.size > 0 && this.#suspects.has(this.#keyOf(address)) && this.check(address)
     );
   }
 
-  responsive<T extends { readonly address: WorkerNetAddress }>(workers: readonly T[]): T[] {
+  responsive<T extends { readonly address: Address }>(workers: readonly T[]): T[] {
     return workers.filter(({ address }) => !this.isSilent(address));
   }
 
@@ -64,7 +68,7 @@ export class WorkerLiveness {
    * @throws RockpoolError UNAVAILABLE when the worker is left
    */
   unlessSilent<T>(
-    address: WorkerNetAddress,
+    address: Address,
     work: Promise<T>,
     mayLeave: () => boolean | Promise<boolean> = () => true,
   ): Promise<T> {
@@ -72,17 +76,19 @@ export class WorkerLiveness {
     return new Promise<T>((resolve, reject) => {
       timer = setInterval(async () => {
         if (this.check(address) && (await mayLeave()))
-          reject(new RockpoolError("UNAVAILABLE", `Worker ${addressKey(address)} does not answer`));
+          reject(
+            new RockpoolError("UNAVAILABLE", `Worker ${this.#keyOf(address)} does not answer`),
+          );
       }, CHECK_MS);
       work.then(resolve, reject);
     }).finally(() => clearInterval(timer));
   }
 
-  async #probe(address: WorkerNetAddress, suspect: Suspect): Promise<void> {
+  async #probe(address: Address, suspect: Suspect): Promise<void> {
     suspect.isPinged = true;
     try {
       await this.#ping(address);
-      this.#suspects.delete(addressKey(address));
+      this.#suspects.delete(this.#keyOf(address));
     } catch {
       suspect.isPinged = false; // the next check tries again
     }

@@ -1,0 +1,59 @@
+/**
+ * WorkerPeers: the calls between workers, apart from reads.
+ * @module
+ */
+import { ignoring, RockpoolError } from "../../common/errors.ts";
+import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
+import { type ServiceTable, unary } from "../../rpc/service.ts";
+import type { Clock } from "../../world/ports.ts";
+import type { BlockAddress } from "../api/worker_api.ts";
+import { coldBlockOf } from "../fetch/cold_block.ts";
+import type { Fetcher } from "../fetch/fetcher.ts";
+import type { BlockStore } from "../store/block_store.ts";
+import { requiredBlockId } from "../streams/local_block.ts";
+import { DistributionTrees } from "./distribution_trees.ts";
+import type { Members } from "./members.ts";
+
+type Deps = {
+  readonly store: Pick<BlockStore, "has">;
+  readonly fetcher: Fetcher;
+  readonly members: Members;
+  readonly clock: Clock;
+  readonly isLeaving: () => boolean;
+};
+
+function required(peer: BlockAddress | undefined): BlockAddress {
+  if (peer === undefined)
+    throw new RockpoolError("INVALID_ARGUMENT", "The request names no worker");
+  return peer;
+}
+
+export function workerPeersTable({
+  store,
+  fetcher,
+  members,
+  clock,
+  isLeaving,
+}: Deps): ServiceTable {
+  const trees = new DistributionTrees();
+  const { methods, name } = WorkerPeers;
+  return {
+    name,
+    isAuthenticated: true,
+    isForMembers: true,
+    methods: [
+      unary(methods.JoinTree, ({ blockId, worker }) =>
+        trees.join(requiredBlockId(blockId), required(worker), clock.monotonicMs()),
+      ),
+      unary(methods.TakeOver, async ({ blockId, length, holder }) => {
+        if (isLeaving()) throw new RockpoolError("UNAVAILABLE", "This worker is leaving, too");
+        members.noteRebalancing();
+        const block = coldBlockOf(requiredBlockId(blockId), { blockSize: length }, length);
+        const offered = { ...block, holder: required(holder), isPeerOnly: true };
+        const wasThere = store.has(block.id);
+        await fetcher.load(offered, "handover").catch(ignoring("ALREADY_EXISTS"));
+        return { wasThere };
+      }),
+    ],
+  };
+}

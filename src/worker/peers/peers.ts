@@ -1,0 +1,156 @@
+/**
+ * Connections to other workers. Blocks are read with the same ReadBlock call that clients use.
+ * @module
+ */
+
+import { RockpoolError } from "../../common/errors.ts";
+import { SLOT_BYTES } from "../../common/limits.ts";
+import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
+import type { CallOptions, Credentials, RpcChannel } from "../../rpc/channel.ts";
+import { openChannel } from "../../rpc/channel.ts";
+import { readBlockCall } from "../../rpc/read_messages.ts";
+import type { MethodShape } from "../../rpc/service.ts";
+import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
+import type { Timers } from "../../world/ports.ts";
+import type { BlockAddress, PeerPort, RestOfBlock } from "../api/worker_api.ts";
+
+/** The read fails when the other worker sends nothing for this long. */
+const SILENCE_MS = 30_000;
+/** Idle connections beyond these are closed. A dataset is read from all workers in turn. */
+const CHANNELS_MAX = 2048;
+/** After a partition, a new connection is made much sooner than an old one recovers. */
+const KEEPALIVE = {
+  blocks: { timeMs: 10_000, timeoutMs: 20_000 },
+  control: { timeMs: 5000, timeoutMs: 5000 },
+};
+const WINDOW_BYTES = 4 * SLOT_BYTES;
+
+const keyOf = ({ host, port }: BlockAddress) => `${host}:${port}`;
+
+export class Peers implements PeerPort {
+  readonly #auth: Credentials;
+  readonly #timers: Timers;
+  /** Connections by address, idle and busy; the first was used longest ago. */
+  readonly #channels = new Map<string, { readonly channel: RpcChannel; users: number }>();
+  readonly #liveness = new WorkerLiveness(keyOf, async (peer) =>
+    this.#channelTo(peer, "control").channel.ping(),
+  );
+  #isClosed = false;
+
+  constructor(auth: Credentials, timers: Timers) {
+    this.#auth = auth;
+    this.#timers = timers;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { channel } of this.#channels.values()) channel.close();
+    this.#channels.clear();
+  }
+
+  async readBlock(
+    source: BlockAddress,
+    block: RestOfBlock,
+    onPiece: (bytes: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    const { blockId, offsetBytes: offset, lengthBytes } = block;
+    if (offset >= lengthBytes) return;
+    const request = { blockId, offset, length: lengthBytes - offset, chunkSize: SLOT_BYTES };
+    for await (const bytes of this.chunks(source, request)) await onPiece(bytes);
+  }
+
+  /**
+   * For a reader with other sources: fails as soon as the worker does not answer pings.
+   * @param take gets the bytes in order, and is not called after a failure
+   */
+  async readRange(
+    source: BlockAddress,
+    request: ChunksOptions["request"],
+    take: (bytes: Uint8Array) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const call = new AbortController();
+    const cancel = () => call.abort();
+    signal.addEventListener("abort", cancel);
+    try {
+      await this.#unlessSilent(source, async () => {
+        for await (const bytes of this.chunks(source, request, call.signal)) {
+          call.signal.throwIfAborted();
+          take(bytes);
+        }
+      });
+    } catch (error) {
+      cancel();
+      throw error;
+    } finally {
+      signal.removeEventListener("abort", cancel);
+    }
+  }
+
+  async unary<Q, S, QInit, SInit>(
+    peer: BlockAddress,
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: NoInfer<QInit>,
+    options: CallOptions,
+  ): Promise<S> {
+    const entry = this.#channelTo(peer, "control");
+    entry.users++;
+    try {
+      return await this.#unlessSilent(peer, () => entry.channel.unary(method, request, options));
+    } finally {
+      entry.users--;
+    }
+  }
+
+  #unlessSilent<T>(peer: BlockAddress, work: () => Promise<T>): Promise<T> {
+    if (!this.#liveness.isSilent(peer)) return this.#liveness.unlessSilent(peer, work());
+    throw new RockpoolError("UNAVAILABLE", `Worker ${keyOf(peer)} does not answer`);
+  }
+
+  /** The bytes of a request in order. Fails when the other worker is silent for long. */
+  async *chunks(
+    source: BlockAddress,
+    request: ChunksOptions["request"],
+    signal?: AbortSignal,
+  ): AsyncGenerator<Uint8Array, void> {
+    const entry = this.#channelTo(source, "blocks");
+    const { channel } = entry;
+    entry.users++;
+    try {
+      const call = await channel.bidi(readBlockCall, { signal });
+      const patiently = async <T>(answer: Promise<T>): Promise<T> => {
+        const watch = this.#timers.after(SILENCE_MS, call.cancel);
+        return answer.finally(() => watch.cancel());
+      };
+      yield* blockChunks(call, { request, from: channel.address, patiently });
+    } finally {
+      entry.users--;
+    }
+  }
+
+  /** Pings and short calls have their own connection, where they do not queue behind blocks. */
+  #channelTo({ host, port }: BlockAddress, use: keyof typeof KEEPALIVE) {
+    if (this.#isClosed) throw new RockpoolError("CANCELLED", "The worker stops");
+    const key = `${host}:${port} ${use}`;
+    const known = this.#channels.get(key);
+    if (known !== undefined) this.#channels.delete(key);
+    const entry = known ?? {
+      channel: openChannel({
+        host,
+        port,
+        auth: this.#auth,
+        windowBytes: WINDOW_BYTES,
+        keepalive: KEEPALIVE[use],
+      }),
+      users: 0,
+    };
+    this.#channels.set(key, entry);
+    for (const [other, { channel, users }] of this.#channels) {
+      if (this.#channels.size <= CHANNELS_MAX) break;
+      if (users > 0 || other === key) continue;
+      this.#channels.delete(other);
+      channel.close();
+    }
+    return entry;
+  }
+}
