@@ -27,6 +27,8 @@ export const CORE = [
   { name: "slow-units", seconds: 180, command: "npm run unit -- --slow", isAlone: true },
   // It tells how long clients wait for the next leader.
   { name: "failover", seconds: 130, files: ["test/failover/"], isAlone: true },
+  // A starved worker misses pings, and its peers then fetch its blocks a second time.
+  { name: "fleet-counts", seconds: 60, files: ["test/services/fleet"], isAlone: true },
   {
     name: "system-simulator",
     seconds: 540,

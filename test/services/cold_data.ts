@@ -128,8 +128,10 @@ export class Reader {
   }
 
   /** Alluxio's unmodified client, without short circuit. */
-  static java(classpath: string, masters: string): Reader {
-    return new Reader("java", [
+  static java(classpath: string, masters: string, prefix: readonly string[] = []): Reader {
+    const [command = "", ...words] = [...prefix, "java"];
+    return new Reader(command, [
+      ...words,
       `-Dalluxio.master.rpc.addresses=${masters}`,
       "-Dalluxio.user.short.circuit.enabled=false",
       "--add-opens=java.base/java.nio=ALL-UNNAMED",

@@ -31,14 +31,15 @@ export class DistantStore {
   }
 
   /** @param port of the store, on this host */
-  static async start(port: number): Promise<DistantStore> {
+  static async start(port: number, bindHost = "127.0.0.1"): Promise<DistantStore> {
     const store = new DistantStore(port);
-    await once(store.#server.listen(0, "127.0.0.1"), "listening");
+    await once(store.#server.listen(0, bindHost), "listening");
     return store;
   }
 
   get endpoint(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    const { address, port } = this.#server.address() as AddressInfo;
+    return `http://${address}:${port}`;
   }
 
   /** The counts since the last call, once background fetches have ended or paused. */
