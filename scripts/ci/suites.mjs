@@ -142,6 +142,12 @@ export const ROTATION = [
     files: ["test/services/s3"],
     watches: [...BUCKETS, "src/worker/fetch/"],
   },
+  {
+    name: "object-headers",
+    seconds: 70,
+    files: ["test/services/object_headers"],
+    watches: [...BUCKETS, "src/s3/"],
+  },
   { name: "store-events", seconds: 100, files: ["test/services/store_events"], watches: BUCKETS },
   { name: "azure", seconds: 200, files: ["test/services/azure"], watches: ["src/ufs/azure/"] },
   { name: "hdfs", seconds: 400, files: ["test/services/hdfs"], watches: ["src/ufs/hdfs/"] },

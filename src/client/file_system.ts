@@ -119,6 +119,8 @@ export type {
 } from "./options.ts";
 export type { ReadRange } from "./read/opened_file.ts";
 
+import { BucketHeaders } from "./bucket_headers.ts";
+
 /** Alluxio's `alluxio.user.rpc.retry.max.duration`. */
 const CALL_TIMEOUT_MS = 120_000;
 /**
@@ -518,6 +520,10 @@ export class FileSystem {
       readable: (path) => this.#readable(path, options),
       loadOne: (path) => this.load(path, options),
     });
+  }
+
+  get bucketHeaders(): BucketHeaders {
+    return new BucketHeaders(this.#context);
   }
 
   /** Hints that small files will be read soon. Workers fetch them if they have capacity. */

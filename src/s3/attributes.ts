@@ -23,6 +23,7 @@
  */
 import { createHash } from "node:crypto";
 import type { FileStatus } from "../client/file_status.ts";
+import { CONTENT_HEADERS, META } from "../common/object_headers.ts";
 import { algorithmOf, type Checksum } from "./checksums/digests.ts";
 import { S3Error } from "./errors.ts";
 import { type BucketLocks, lockModeOf, type ObjectLock } from "./locks.ts";
@@ -180,16 +181,7 @@ export function runsOf(lengths: readonly number[]): readonly PartRun[] {
 export const PART_RUNS_MAX = 1000;
 
 /** Headers that are stored and returned as they came. */
-export const KEPT_HEADERS = [
-  "content-type",
-  "cache-control",
-  "content-disposition",
-  "content-encoding",
-  "content-language",
-  "expires",
-  "x-amz-website-redirect-location",
-];
-const META = "x-amz-meta-";
+export const KEPT_HEADERS = [...CONTENT_HEADERS, "x-amz-website-redirect-location"];
 const META_BYTES_MAX = 2048;
 
 /** Without `aws-chunked`, which is of the transfer only. SDKs write it first or last. */

@@ -2,6 +2,8 @@
  * One request, with what its handler needs, and the answer that the handler gives.
  * @module
  */
+
+import type { HeaderCache } from "../world/header_cache.ts";
 import type { ObjectAttributes } from "./attributes.ts";
 import type { AccessKey } from "./auth/signature.ts";
 import type { Body } from "./body.ts";
@@ -26,6 +28,7 @@ export type S3Call = {
   readonly objects: Objects;
   readonly uploads: Uploads;
   readonly smallObjects: SmallObjects;
+  readonly headerCache: HeaderCache;
   /** The time at which the request came. */
   readonly nowMs: number;
   /** The region that this service claims to be. */

@@ -17,6 +17,7 @@ import { Semaphore } from "../common/semaphore.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { Connections } from "../web/connections.ts";
 import { onHangUp } from "../world/hang_up.ts";
+import { HeaderCache } from "../world/header_cache.ts";
 import { withQueryHeaders } from "./auth/query_headers.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./auth/signature.ts";
 import { checkSignatureV2, isSignedV2, withSignedHeaders } from "./auth/signature_v2.ts";
@@ -140,6 +141,7 @@ export class S3Gateway {
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
+  readonly #headerCache = new HeaderCache();
   readonly #leases: LeasedFiles;
   readonly #layouts: BucketLayouts | undefined;
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
@@ -303,6 +305,7 @@ export class S3Gateway {
       objects,
       uploads: new Uploads(objects, nowMs),
       smallObjects: this.#smallObjects,
+      headerCache: this.#headerCache,
       nowMs: nowMs(),
       region: this.#options.rules().region ?? DEFAULT_REGION,
       inTurn: (key, work) => this.#inTurn(key, work),

@@ -40,6 +40,7 @@ import {
   removeImplied,
   removeUnseen,
 } from "./publish.ts";
+import { exactAttributes } from "./stored_headers.ts";
 
 /**
  * Gateways of earlier releases rename a complete file with a hidden name within moments. After this
@@ -249,6 +250,8 @@ export class Objects {
     bucket: string,
     key: string,
     object: Pick<Publication, "source" | "lengthBytes" | "signal" | "isPrivate" | "encryption"> & {
+      /** The part of the attributes that goes to the under store. */
+      readonly described?: Pick<ObjectAttributes, "headers" | "meta" | "tags">;
       readonly attributes: NewAttributes;
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
@@ -260,6 +263,7 @@ export class Objects {
     const layout = await this.layout(bucket);
     const { root, path } = layout.place(key);
     const { source, signal, attributes, condition, original, upload, isPrivate = false } = object;
+    const { headers, meta, tags } = object.described ?? NO_ATTRIBUTES;
     const ask = () => this.locksOf(bucket, key);
     const { knownLocks, user } = this.#options;
     const locks = knownLocks?.of(user, root, ask) ?? ask(); // while the bytes arrive
@@ -278,6 +282,7 @@ export class Objects {
         path,
         root,
         isPrivate,
+        firstXattr: encodeAttributes({ headers, meta, tags }),
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
         look: async () => [await lookAtKey(), await upload?.()].filter((one) => one !== undefined),
@@ -409,7 +414,8 @@ export class Objects {
   ): Promise<void> {
     const look = async () => (await this.get(bucket, key)).status;
     await this.#change(look, async (status) => {
-      const { attributes, etag } = objectOf(key, status);
+      const { etag } = objectOf(key, status);
+      const attributes = await exactAttributes(this.files, status);
       return encodeAttributes({ ...attributes, etag, ...(await changeOf(attributes)) });
     });
   }

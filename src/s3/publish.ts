@@ -43,6 +43,8 @@ export type Publication = {
   readonly source: AsyncIterable<Uint8Array>;
   /** The length that the source has announced, if any. */
   readonly lengthBytes?: number | null | undefined;
+  /** Known before the first byte, when an upload to a bucket needs its headers. */
+  readonly firstXattr?: Xattr;
   /** Called after the last byte. */
   readonly xattr: () => Xattr | Promise<Xattr>;
   /** Left out: the default time to live. */
@@ -177,6 +179,7 @@ async function write(
   const { path, root, life, isPrivate, encryption, signal } = publication;
   const options = {
     isStaged: true,
+    xattr: publication.firstXattr ?? new Map(),
     encryption,
     isRecursive: false,
     persistWaitMs: 0,

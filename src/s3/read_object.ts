@@ -5,6 +5,7 @@
 import { pause } from "../client/context.ts";
 import { backoffMs } from "../common/backoff.ts";
 import { isRockpoolError } from "../common/errors.ts";
+import { CONTENT_HEADERS, DEFAULT_TYPE } from "../common/object_headers.ts";
 import type { PartRun } from "./attributes.ts";
 import {
   checkHeaderValue,
@@ -29,19 +30,10 @@ import { isDirectoryKey } from "./names.ts";
 import type { StoredObject } from "./objects.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import { parameter } from "./request.ts";
+import { storedHeaders } from "./stored_headers.ts";
 import { PARTS_MAX } from "./uploads.ts";
 
-const DEFAULT_TYPE = "binary/octet-stream";
 const DIRECTORY_TYPE = "application/x-directory";
-
-const OVERRIDES = [
-  "cache-control",
-  "content-disposition",
-  "content-encoding",
-  "content-language",
-  "content-type",
-  "expires",
-];
 
 /** @throws S3Error InvalidArgument */
 export function partNumberOf(text: string): number {
@@ -82,7 +74,7 @@ export function partRange(
 
 function descriptionOf(call: S3Call, object: StoredObject): Record<string, string | number> {
   const { attributes, key } = object;
-  const overrides = OVERRIDES.flatMap((name) => {
+  const overrides = CONTENT_HEADERS.flatMap((name) => {
     const value = parameter(call.request, `response-${name}`);
     return value === null ? [] : [[name, value] as const];
   });
@@ -180,7 +172,7 @@ async function read(call: S3Call, isHead: boolean): Promise<S3Reply> {
 }
 
 async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean): Promise<S3Reply> {
-  const { request, objects, bucket, key, signal } = call;
+  const { request, objects, bucket, key } = call;
   const numberText = parameter(request, "partNumber");
   if (numberText !== null) partNumberOf(numberText);
   if (numberText !== null && request.headers.has("range"))
@@ -194,17 +186,22 @@ async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean):
   if (refusal === "failed") throw preconditionFailed("If-Match");
   if (refusal === "notModified") return { status: 304, headers: versionHeaders(object) };
   const { range, ...reply } = answerTo(call, object);
-  if (isHead || object.file === null || range.lengthBytes === 0) return reply;
-  const isOfDataset = object.status.isLeased === true && range.lengthBytes === object.lengthBytes;
+  const body = isHead ? null : await bodyOf(call, object, range);
+  // After the first bytes, with which a worker has got the headers.
+  const headers = { ...reply.headers };
+  for (const [name, value] of await storedHeaders(objects.files, object.status, call.headerCache))
+    if (parameter(request, `response-${name}`) === null) headers[name] = value;
+  return { status: reply.status, headers, ...(body !== null && { body }) };
+}
+
+async function bodyOf({ smallObjects, signal }: S3Call, object: StoredObject, range: ByteRange) {
+  const { file, status, lengthBytes } = object;
+  if (file === null || range.lengthBytes === 0) return null;
+  const isOfDataset = status.isLeased === true && range.lengthBytes === lengthBytes;
   const small =
-    (await call.smallObjects.read(object.file, signal)) ??
-    (isOfDataset ? await object.file.readWhole() : null);
-  const end = range.startBytes + range.lengthBytes;
-  if (small !== null) return { ...reply, body: small.subarray(range.startBytes, end) };
-  return {
-    ...reply,
-    body: await begun(object.file.chunks({ ...range, reusesMemory: true, signal })),
-  };
+    (await smallObjects.read(file, signal)) ?? (isOfDataset ? await file.readWhole() : null);
+  if (small !== null) return small.subarray(range.startBytes, range.startBytes + range.lengthBytes);
+  return begun(file.chunks({ ...range, reusesMemory: true, signal }));
 }
 
 export const getObject: Handler = (call) => read(call, false);

@@ -390,6 +390,7 @@ export class Uploads {
     let whole: Checksum | null = null;
     await this.#objects.put(bucket, upload.key, {
       source: this.#bytesOf(parts, digest),
+      described: upload.attributes,
       attributes: async () => {
         whole = checksum();
         if (wantedChecksum !== null && wantedChecksum !== whole.value)

@@ -41,6 +41,7 @@ import { patiently } from "./patient_reply.ts";
 import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
+import { exactAttributes, storeTags } from "./stored_headers.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
 
@@ -99,6 +100,7 @@ export const putObject: Handler = async (call) => {
     await objects.put(bucket, key, {
       source: body.chunks(),
       lengthBytes: body.lengthBytes,
+      described,
       attributes,
       condition,
       isPrivate,
@@ -179,7 +181,8 @@ function directive(headers: Headers, name: "metadata" | "tagging"): "COPY" | "RE
 }
 
 /** The attributes of a copy, without what follows from its bytes. */
-async function copiedAttributes(call: S3Call, { attributes }: StoredObject) {
+async function copiedAttributes(call: S3Call, { status }: StoredObject) {
+  const attributes = await exactAttributes(call.objects.files, status);
   const { headers } = call.request;
   const given = await newAttributes(call);
   // This header is never copied.
@@ -263,6 +266,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   return async () => {
     const object = {
       source: copy.bytes(),
+      described,
       attributes,
       condition,
       original,
@@ -373,20 +377,27 @@ export const deleteObjects: Handler = async (call) => {
 };
 
 export const getTagging: Handler = async ({ objects, bucket, key }) => {
-  const { attributes } = await objects.get(bucket, key);
+  const attributes = await exactAttributes(objects.files, (await objects.get(bucket, key)).status);
   return xmlReply("Tagging", { TagSet: tagSet(attributes.tags) });
 };
+
+async function setTags(call: S3Call, tags: ObjectAttributes["tags"]): Promise<void> {
+  const { objects, bucket, key } = call;
+  await describe(call, async () => ({ tags }));
+  const object = await objects.find(bucket, key);
+  if (object !== null) await storeTags(objects.files, object.status);
+}
 
 export const putTagging: Handler = async (call) => {
   const { bucket, body } = call;
   await checkOwner(call, bucket);
   const tags = tagsOfDocument(await body.text(DOCUMENT_BYTES_MAX), OBJECT_TAGS_MAX);
-  await describe(call, async () => ({ tags }));
+  await setTags(call, tags);
   return { status: 200 };
 };
 
 export const deleteTagging: Handler = async (call) => {
   await checkOwner(call, call.bucket);
-  await describe(call, async () => ({ tags: NO_ATTRIBUTES.tags }));
+  await setTags(call, NO_ATTRIBUTES.tags);
   return NO_CONTENT;
 };

@@ -9,6 +9,8 @@
  * | web server | ✓ | | | | | | |
  * @module
  */
+
+import type { ObjectHeaders } from "../common/object_headers.ts";
 import type { StagedObject, StagedUpload } from "../common/staging.ts";
 import type {
   Confirm,
@@ -28,6 +30,8 @@ export type Capabilities = {
   readonly paging?: Paging;
   readonly clock?: OwnClock;
   readonly objects?: Objects;
+  /** Buckets that speak S3's protocol. */
+  readonly headers?: Headers;
   readonly root?: RootFolder;
   readonly disks?: Disks;
   readonly writeBack?: WriteBack;
@@ -53,6 +57,7 @@ export type PutOrder = {
   readonly path: string;
   /** The only version that may be replaced; "" for none. Undefined: any. */
   readonly replacedEtag: string | undefined;
+  readonly headers: ObjectHeaders;
 };
 
 /** A small object in the memory of another process, which sends it on behalf of `publish`. */
@@ -101,6 +106,23 @@ export interface Objects {
    * @param onThrottled called when the store asks for fewer requests
    */
   openVersion(path: string, version: StoreVersion, onThrottled: () => void): Promise<UfsReader>;
+}
+
+export type ObjectVersion = {
+  readonly path: string;
+  /** "": any version. */
+  readonly fingerprint: string;
+  readonly modifiedMs: number;
+};
+
+/** Objects have headers, user metadata and perhaps tags. */
+export interface Headers {
+  /** Those that an earlier read or `fetch` has seen. */
+  known(version: ObjectVersion): ObjectHeaders | undefined;
+  /** None when the store has another version. */
+  fetch(version: ObjectVersion, withTags: boolean): Promise<ObjectHeaders>;
+  /** Does nothing when the store has another version, or refuses tags. */
+  setTags(version: ObjectVersion, tags: ReadonlyMap<string, string>): Promise<void>;
 }
 
 /** The store is a real folder. That can be missing, and must not look empty then. */

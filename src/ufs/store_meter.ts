@@ -13,7 +13,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import type { StagingWriter } from "../common/staging.ts";
 import { MetricType } from "../proto/gen/common.ts";
 import type { Clock } from "../world/ports.ts";
-import type { Objects, Paging } from "./capabilities.ts";
+import type { Headers, Objects, Paging } from "./capabilities.ts";
 import { isFinal } from "./store_error.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
 import type { UfsReader, UfsTree, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
@@ -196,17 +196,25 @@ function meteredObjects(objects: Objects, meter: StoreMeter): Objects {
   });
 }
 
+function meteredHeaders(headers: Headers, meter: StoreMeter): Headers {
+  return decorated(headers, {
+    fetch: (...args) => meter.measure(headers.fetch(...args), LOOKUP),
+    setTags: (...args) => meter.measure(headers.setTags(...args), BULK),
+  });
+}
+
 function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
   const bulk =
     (name: string) =>
     (...args: readonly unknown[]) =>
       meter.measure(Reflect.get(store, name).apply(store, args), BULK);
-  const { paging, objects } = store.capabilities;
+  const { paging, objects, headers } = store.capabilities;
   return decorated<UnderFileSystem>(store, {
     capabilities: {
       ...store.capabilities,
       ...(paging && { paging: meteredPaging(paging, meter) }),
       ...(objects && { objects: meteredObjects(objects, meter) }),
+      ...(headers && { headers: meteredHeaders(headers, meter) }),
     },
     ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
     list: (...args) => meter.measureListing(store.list(...args), (all) => all?.length ?? 0),

@@ -8,6 +8,7 @@
 
 import type { ServerEncryption } from "../common/encryption.ts";
 import { RockpoolError } from "../common/errors.ts";
+import type { NewHeaders } from "../common/object_headers.ts";
 import type { StagingWriter } from "../common/staging.ts";
 import type { Capabilities } from "./capabilities.ts";
 import type { KnownDirectory } from "./known_tree.ts";
@@ -86,6 +87,8 @@ export type UfsStaging = {
   readonly key: string;
   /** The file's final path as of now. */
   readonly target: () => Promise<string>;
+  /** Called after `target`. */
+  readonly headers?: () => NewHeaders | undefined;
   readonly encryption?: UfsEncryption | undefined;
   /** The caller sends a small object itself, so that may be larger than one in a receipt. */
   readonly isHeld?: boolean;
@@ -108,7 +111,11 @@ export interface UfsStagingWriter extends StagingWriter {
 }
 
 export type UfsPublishing = UfsChange &
-  Pick<UfsStaging, "key"> & { readonly replaces: Precondition };
+  Pick<UfsStaging, "key"> & {
+    readonly replaces: Precondition;
+    /** An upload in parts has got them when it began. */
+    readonly headers?: NewHeaders | undefined;
+  };
 
 /**
  * Looking at what is there may take long. So this is called right before a store is changed; when

@@ -69,6 +69,7 @@ import {
 } from "./streams/data_service.ts";
 import { blockEditsTable } from "./streams/derive_block.ts";
 import { Drain } from "./streams/drain.ts";
+import { storedHeadersTable } from "./streams/header_service.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
@@ -400,6 +401,7 @@ async function open(
     }),
   );
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
+  server.addService(storedHeadersTable({ access, mounts, clock, timers }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const takesHints = options.fetch.prefetchesFiles !== false;
   const report = async () => {

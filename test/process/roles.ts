@@ -107,6 +107,8 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     ProbeStore: { mountId: 1n, ufsPath: "/none" },
     PersistFile: { fileId: 1n, tempUfsPath: "/none", mountId: 1n },
     Prefetch: { blocks: [{ blockId, ufs: {} }] },
+    GetHeaders: { file: { blockId, ufs: {}, fingerprint: "", modifiedMs: 0 }, isExact: false },
+    SetTags: { file: { blockId, ufs: {}, fingerprint: "", modifiedMs: 0 } },
     ReadBlock: { blockId, offset: 0, length: 1 },
     SetAcl: { path, action: fileSystemMaster.SetAclAction.REMOVE_ALL, entries: [] },
     WriteBlock: { command: { id: blockId, type: blockWorker.RequestType.ALLUXIO_BLOCK } },

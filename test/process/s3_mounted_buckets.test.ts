@@ -112,3 +112,13 @@ test("an archived object is reported as such", async () => {
   store.archived.add("a/two/cold");
   await assert.rejects(read("two", "cold"), { name: "InvalidObjectState" });
 });
+
+test("cached bytes are served while the bucket cannot tell their headers", async (t) => {
+  assert.equal((await cluster.cli("fs", "copyFromLocal", "package.json", "/two/cached")).exit, 0);
+  assert.equal((await cluster.cli("fs", "persist", "/two/cached")).exit, 0);
+  store.gate = () => ({ status: 500, code: "InternalError" });
+  t.after(() => {
+    store.gate = () => null;
+  });
+  assert.match((await read("two", "cached")) ?? "", /"name": "rockpool"/);
+});

@@ -28,6 +28,7 @@ import type { TemporaryNotes } from "../../ufs/temporary_files.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import { WebUnderFileSystem } from "../../ufs/web/web_ufs.ts";
+import { HeaderCache } from "../../world/header_cache.ts";
 import { openAzure } from "./azure_store.ts";
 import { mountSecrets } from "./mount_secrets.ts";
 import { type ObjectStoreKind, objectStoreOptions, type Settings } from "./object_stores.ts";
@@ -45,6 +46,7 @@ export type UnderStoreOptions = {
   readonly disks?: KnownDisks | null;
   /** Shared by all stores of objects. */
   readonly uploads?: UploadBudget;
+  readonly headerCache?: HeaderCache | undefined;
   /** Hadoop's site files; missing ones are ignored. */
   readonly hdfsSiteFiles?: readonly string[];
   /** The user for requests to HDFS. */
@@ -200,14 +202,15 @@ export function hdfsOptionsOf(store: string, options: UnderStoreOptions): WebHdf
 
 /** @param store s3://bucket */
 export function s3OptionsOf(store: string, options: UnderStoreOptions): S3UfsOptions {
-  return { ...options.s3, uploads: options.uploads, bucket: store.slice("s3://".length) };
+  const { s3, uploads, headerCache } = options;
+  return { ...s3, uploads, headerCache, bucket: store.slice("s3://".length) };
 }
 
 /** @param store such as gs://bucket */
 function objectStoreOptionsOf(
   kind: ObjectStoreKind,
   store: string,
-  { settings, s3, uploads }: UnderStoreOptions,
+  { settings, s3, uploads, headerCache }: UnderStoreOptions,
 ): S3UfsOptions {
   const bucket = store.slice(`${kind}://`.length);
   const { owner = userInfo().username, probesConditions } = s3 ?? {};
@@ -215,6 +218,7 @@ function objectStoreOptionsOf(
     owner,
     probesConditions,
     uploads,
+    headerCache,
     ...objectStoreOptions(kind, bucket, settings ?? defaultOf),
   };
 }
@@ -291,11 +295,13 @@ export class UnderStores {
     const secrets = mountSecrets(configuration);
     const own = underStoreOptions(configuration, ROOT_OPTION, role);
     const uploads = new UploadBudget(configuration.get(UfsKeys.uploadMemory));
-    return new UnderStores({ ...own, notes, disks, uploads }, (properties) => ({
+    const headerCache = role === "worker" ? new HeaderCache() : undefined;
+    return new UnderStores({ ...own, notes, disks, uploads, headerCache }, (properties) => ({
       ...mountOptions(configuration, role, secrets.open(properties)),
       notes,
       disks,
       uploads,
+      headerCache,
     }));
   }
 

@@ -11,6 +11,7 @@ import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { type CheckUserRequest, UserRights } from "../../proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import type { FileInfo, Principal } from "../model/api.ts";
+import { newHeadersBy } from "../model/new_headers.ts";
 import { READ, WRITE } from "../model/permissions.ts";
 import { leaderUnary, type MasterServicePorts, SYSTEM_CALL } from "./ports.ts";
 import { infoOfId } from "./worker.ts";
@@ -57,7 +58,11 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const leased = leasedId === undefined ? null : await ports.fileSystem.leasedFile(leasedId);
   if (leased !== null && (principal.isSuperuser || principal.user === leased.user))
     if (ufsPath === undefined || ufsPath === leased.stagingUfsPath)
-      return { ...placeOf(leased.info), keepsEncryption: true };
+      return {
+        ...placeOf(leased.info),
+        keepsEncryption: true,
+        headers: newHeadersBy(leased.info),
+      };
   if (staging !== null) throw notTheWrittenFile(ufsPath ?? "");
   const file = await (fileId === undefined
     ? fileAt(ports, ufsPath ?? "")

@@ -15,6 +15,13 @@ import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import { cannotEncrypt, type ServerEncryption, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import {
+  NO_HEADERS,
+  type ObjectHeaders,
+  TAG_COUNT,
+  TAGGING,
+  taggingOf,
+} from "../../common/object_headers.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { HttpProxy } from "../http_proxy.ts";
 import type { Confirm } from "../under_file_system.ts";
@@ -27,6 +34,7 @@ import {
   ownEncryptionOf,
 } from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
+import { headerFields, nullIfRefused, withAcceptedHeaders } from "./s3_header_fields.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import {
   bare,
@@ -103,6 +111,9 @@ export type S3Part = { readonly number: number; readonly etag: string };
 export type ObjectBucket = Omit<
   S3Bucket,
   | "beginCopy"
+  | "look"
+  | "tags"
+  | "putTags"
   | "lookBeforeCopy"
   | "copyPart"
   | "attemptsMax"
@@ -232,8 +243,13 @@ export class S3Bucket {
     });
   }
 
-  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
-    const input = { ...this.#key(key), ...this.#sealed() };
+  async put(
+    key: string,
+    bytes: Uint8Array,
+    confirm?: Confirm,
+    headers = NO_HEADERS,
+  ): Promise<void> {
+    const input = { ...this.#key(key), ...this.#sealed(), ...headerFields(headers, this.traits) };
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
       client.send(confirmed(new sdk.PutObjectCommand({ ...input, Body: bodyOf(bytes) }), confirm)),
     );
@@ -250,8 +266,10 @@ export class S3Bucket {
     bytes: Uint8Array,
     maker: string,
     replaces: Replaces = "nothing",
+    headers = NO_HEADERS,
     abortSignal?: AbortSignal,
   ): Promise<string> {
+    const fields = headerFields(headers, this.traits);
     const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
       once.send(
         new sdk.PutObjectCommand({
@@ -259,7 +277,8 @@ export class S3Bucket {
           ...this.#sealed(),
           Body: bodyOf(bytes),
           ...conditionOf(replaces),
-          Metadata: { [MAKER]: maker },
+          ...fields,
+          Metadata: { ...fields.Metadata, [MAKER]: maker },
         }),
         abortSignal && { abortSignal },
       ),
@@ -350,11 +369,35 @@ export class S3Bucket {
     return bare(CopyObjectResult?.ETag);
   }
 
+  /** @throws RockpoolError NOT_FOUND */
+  look(key: string): Promise<Look> {
+    const look = this.#call(`look at ${this.#at(key)}`, (loaded) => lookAt(loaded, this.#key(key)));
+    return withReason(look, () => this.list(key, { atOnce: 1 }));
+  }
+
+  /** Null when the store has no tags or no such object, or does not show them. */
+  async tags(key: string): Promise<ReadonlyMap<string, string> | null> {
+    if (!this.traits.hasTags) return null;
+    const asked = this.#call(`read the tags of ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(new sdk.GetObjectTaggingCommand(this.#key(key))),
+    );
+    const found = await orNull(asked).catch(nullIfRefused);
+    return found?.TagSet
+      ? new Map(found.TagSet.map(({ Key = "", Value = "" }) => [Key, Value]))
+      : null;
+  }
+
+  async putTags(key: string, tags: ReadonlyMap<string, string>): Promise<void> {
+    const Tagging = { TagSet: Array.from(tags, ([Key, Value]) => ({ Key, Value })) };
+    await this.#call(`tag ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(new sdk.PutObjectTaggingCommand({ ...this.#key(key), Tagging })),
+    );
+  }
+
   /** Looks at the original of a copy. @throws OriginalChanged */
   async #look(key: string, etag: string): Promise<Look> {
-    const place = this.#at(key);
-    const look = await this.#call(`look at ${place}`, (loaded) => lookAt(loaded, this.#key(key)));
-    requireOriginal(place, etag, bare(look.found.ETag));
+    const look = await this.look(key);
+    requireOriginal(this.#at(key), etag, bare(look.found.ETag));
     return look;
   }
 
@@ -362,7 +405,9 @@ export class S3Bucket {
   async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
     const look = await this.#look(from, etag);
     const sealed = this.#sealed(ownEncryptionOf(look.found));
-    return this.begin(to, maker, { ...notesForCopy(look, etag), ...sealed });
+    const tags = Number(look.headers[TAG_COUNT]) > 0 ? await this.tags(from) : null;
+    const headers = tags === null ? NO_HEADERS : new Map([[TAGGING, taggingOf(tags)]]);
+    return this.begin(to, maker, headers, { ...notesForCopy(look, etag), ...sealed });
   }
 
   /**
@@ -552,26 +597,33 @@ export class S3Bucket {
   async begin(
     key: string,
     maker: string,
+    headers = NO_HEADERS,
     notes: Partial<CreateMultipartUploadCommandInput> = {},
   ): Promise<string> {
-    const { UploadId } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      client.send(
-        new sdk.CreateMultipartUploadCommand({
-          ...this.#key(key),
-          ...this.#sealed(),
-          ...notes,
-          Metadata: { ...notes.Metadata, [MAKER]: maker },
-        }),
-      ),
-    );
+    const { UploadId } = await withAcceptedHeaders(headers, (accepted) => {
+      const fields = headerFields(accepted, this.traits);
+      const Metadata = { ...fields.Metadata, ...notes.Metadata, [MAKER]: maker };
+      const input = { ...this.#key(key), ...this.#sealed(), ...fields, ...notes, Metadata };
+      return this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+        client.send(new sdk.CreateMultipartUploadCommand(input)),
+      );
+    });
     if (UploadId !== undefined) return UploadId;
     throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
   }
 
   /** @returns null if the store cannot encrypt, and no key of KMS was asked for */
-  async beginEncrypted(key: string, maker: string, own: ServerEncryption): Promise<string | null> {
+  async beginEncrypted(
+    key: string,
+    maker: string,
+    own: ServerEncryption,
+    headers?: ObjectHeaders,
+  ): Promise<string | null> {
     try {
-      return await this.begin(key, maker, { ...this.#sealed(own), Metadata: encryptionMark(own) });
+      return await this.begin(key, maker, headers, {
+        ...this.#sealed(own),
+        Metadata: encryptionMark(own),
+      });
     } catch (error) {
       if (!usesKms(own) && isUnknownCall(error)) return null;
       // MinIO answers 404 for a key that it lacks.

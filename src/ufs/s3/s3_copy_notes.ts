@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import type { HeadObjectCommandOutput, S3Client } from "@aws-sdk/client-s3";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
+import { dateOf } from "./s3_header_fields.ts";
 import { bare } from "./s3_listing.ts";
 import type { s3 } from "./s3_sdk.ts";
 
@@ -23,25 +24,28 @@ const COPY_BYTES_PER_MS = 10_000;
 export const PART_BYTES_MIN = 5 * 1024 * 1024;
 
 /** The answer to HEAD, and the store's time of it. */
-export type Look = { readonly found: HeadObjectCommandOutput; readonly nowMs: number };
+export type Look = {
+  readonly found: HeadObjectCommandOutput;
+  readonly nowMs: number;
+  readonly headers: Readonly<Record<string, string>>;
+};
 
 export async function lookAt(
   { sdk, client }: { readonly sdk: typeof s3; readonly client: S3Client },
   object: { readonly Bucket: string; readonly Key: string },
 ): Promise<Look> {
-  let date = "";
+  let headers: Look["headers"] = {};
   const command = new sdk.HeadObjectCommand(object);
   command.middlewareStack.add(
     (next) => async (args) => {
       const result = await next(args);
-      const { headers } = result.response as { headers: Record<string, string> }; // as all of HTTP
-      date = headers["date"] ?? "";
+      ({ headers } = result.response as Pick<Look, "headers">); // as all of HTTP
       return result;
     },
     { step: "deserialize" },
   );
   const found = await client.send(command);
-  return { found, nowMs: Date.parse(date) || Date.now() };
+  return { found, headers, nowMs: Date.parse(headers["date"] ?? "") || Date.now() };
 }
 
 /** The etag that bytes with this MD5 have as an upload of one part. */
@@ -63,6 +67,7 @@ export function notesForCopy({ found, nowMs }: Look, etag: string) {
   const copyMs = COPY_MIN_MS + Math.ceil((found.ContentLength ?? 0) / COPY_BYTES_PER_MS);
   return {
     ...{ CacheControl, ContentDisposition, ContentEncoding, ContentLanguage, ContentType },
+    Expires: dateOf(found.ExpiresString),
     Metadata: {
       ...found.Metadata,
       [FORMER]: withEtag(etagsIn(found).formerEtags, etag),

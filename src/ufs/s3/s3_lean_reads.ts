@@ -141,7 +141,9 @@ export class LeanReads {
       if (status === 0 || (status === 206 && !headers.has("content-length")))
         this.#readsInPlace = false;
       const isRange = headers.get("content-range") === `bytes ${span}/${lengthBytes}`;
-      return isRange && bare(headers.get("etag")) === etag;
+      if (!isRange || bare(headers.get("etag")) !== etag) return false;
+      pin.onHeaders?.(headers);
+      return true;
     };
     const { target, headers } = signed;
     const count = await template.ranges.get({ target, headers, into, signal, accepts });

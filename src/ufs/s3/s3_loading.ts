@@ -6,6 +6,7 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { RockpoolError } from "../../common/errors.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
@@ -141,6 +142,11 @@ function noticeErrors(client: Client): void {
         const result = await next(args);
         const response = result.response as Answer; // as in Node
         if (response.statusCode !== 200) return result;
+        // A server without tags may send the object instead.
+        if (commandName.startsWith("GetObjectTagging") && "etag" in response.headers) {
+          response.body.destroy();
+          throw new RockpoolError("UNIMPLEMENTED", "The store has no tags");
+        }
         if (!ANSWERED_IN_XML.test(commandName)) {
           if (!isProxyPage(response)) return result;
           response.body.destroy();

@@ -3,9 +3,11 @@
  * range, unpack the object, or keep the etag of a file that has grown.
  * @module
  */
+import { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import type { GetObjectCommandOutput } from "@aws-sdk/client-s3";
 import { RockpoolError } from "../../common/errors.ts";
+import type { RawHeaders } from "./s3_header_fields.ts";
 import { bare } from "./s3_listing.ts";
 
 export type Pin = {
@@ -14,6 +16,8 @@ export type Pin = {
   readonly signal: AbortSignal | undefined;
   /** Called when the SDK has needed more than one attempt. It does not tell why. */
   readonly onRetried: () => void;
+  /** Gets the headers of an answer that has confirmed the version. */
+  readonly onHeaders?: (headers: RawHeaders) => void;
 };
 
 /** A range of one version, and the memory that it fills. */
@@ -48,7 +52,10 @@ export function pinnedBody(
     ContentRange === undefined
       ? first === 0 && ContentLength === pin.lengthBytes
       : ContentRange === `bytes ${first}-${last}/${pin.lengthBytes}`;
-  if (isRange && bare(ETag) === etag) return Body;
+  if (isRange && bare(ETag) === etag) {
+    if (Body instanceof IncomingMessage) pin.onHeaders?.(Object.entries(Body.headers));
+    return Body;
+  }
   Body.destroy();
   throw new RockpoolError(
     "FAILED_PRECONDITION",

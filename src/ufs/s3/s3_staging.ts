@@ -5,6 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
+import type { ObjectHeaders } from "../../common/object_headers.ts";
 import type { Staged, StagedObject } from "../../common/staging.ts";
 import { mustResend } from "../../common/staging.ts";
 import type { Publishable, PutOrder } from "../capabilities.ts";
@@ -14,6 +15,7 @@ import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "
 import type { S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
+import { withAcceptedHeaders } from "./s3_header_fields.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import { fileOf } from "./s3_known.ts";
 import { bare } from "./s3_listing.ts";
@@ -66,7 +68,7 @@ export function conditionFor(precondition: Precondition): Replaces | null {
   return version && { etag: version.ufsFingerprint };
 }
 
-function orderFor(key: string, replaces: Replaces): PutOrder {
+function orderFor(key: string, replaces: Replaces): Omit<PutOrder, "headers"> {
   const path = `/${key}`;
   if (typeof replaces === "object") return { path, replacedEtag: replaces.etag };
   return { path, replacedEtag: replaces === "nothing" ? "" : undefined };
@@ -84,6 +86,7 @@ export class Publication {
   readonly #staged: Publishable;
   readonly #key: string;
   readonly #options: UfsPublishing;
+  readonly #headers: ObjectHeaders;
 
   constructor(
     bucket: ObjectBucket,
@@ -91,7 +94,9 @@ export class Publication {
     staged: Publishable,
     key: string,
     options: UfsPublishing,
+    headers: ObjectHeaders,
   ) {
+    this.#headers = headers;
     this.#bucket = bucket;
     this.#conditions = conditions;
     this.#staged = staged;
@@ -141,13 +146,18 @@ export class Publication {
     return etag || ((await this.#bucket.head(this.#key))?.etag ?? "");
   }
 
-  async #request(replaces: Replaces): Promise<string> {
+  #request(replaces: Replaces): Promise<string> {
+    return withAcceptedHeaders(this.#headers, (headers) => this.#requestWith(replaces, headers));
+  }
+
+  async #requestWith(replaces: Replaces, headers: ObjectHeaders): Promise<string> {
     const { key: maker, confirm } = this.#options;
     const staged = this.#staged;
-    if (staged.kind === "held") return staged.put(orderFor(this.#key, replaces), confirm);
+    if (staged.kind === "held")
+      return staged.put({ headers, ...orderFor(this.#key, replaces) }, confirm);
     await confirm?.();
     if (staged.kind === "inline")
-      return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces);
+      return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces, headers);
     const parts = staged.etags.map((etag, at) => ({ number: at + 1, etag }));
     const upload = { uploadId: staged.uploadId, parts, maker, replaces };
     return this.#bucket.complete(this.#key, upload, confirm).catch((error) => this.#ifVoid(error));

@@ -21,6 +21,9 @@ export type BucketTraits = {
   readonly deletesVersionsInBulk: boolean;
   /** The size of all parts but the last, where they must be equal; null: parts grow. */
   readonly equalPartBytes: number | null;
+  readonly hasTags: boolean;
+  /** It would decompress an object with a `Content-Encoding`, which could then not be read. */
+  readonly unpacks: boolean;
 };
 
 const S3: BucketTraits = {
@@ -28,6 +31,8 @@ const S3: BucketTraits = {
   completesInPlace: true,
   deletesVersionsInBulk: true,
   equalPartBytes: null,
+  hasTags: true,
+  unpacks: false,
 };
 const CREATE_ONLY: BucketTraits = {
   ...S3,
@@ -37,9 +42,9 @@ const CREATE_ONLY: BucketTraits = {
 export const TRAITS = {
   s3: S3,
   b2: { ...S3, conditions: { create: "refused", completion: "refused", version: "refused" } },
-  r2: { ...S3, equalPartBytes: 64 * 1024 * 1024 },
+  r2: { ...S3, equalPartBytes: 64 * 1024 * 1024, hasTags: false, unpacks: true },
   // A condition names a generation, which only a HEAD tells.
-  gs: { ...CREATE_ONLY, completesInPlace: false, deletesVersionsInBulk: false },
+  gs: { ...CREATE_ONLY, completesInPlace: false, deletesVersionsInBulk: false, hasTags: false },
   // Uncommitted blocks belong to all writers of a name, and only a HEAD shows a lease.
   azure: { ...CREATE_ONLY, completesInPlace: false },
   oss: CREATE_ONLY,
@@ -50,5 +55,7 @@ export const TRAITS = {
 export function traitsOf(scheme: keyof typeof TRAITS, endpoint: string): BucketTraits {
   const host = URL.canParse(endpoint) ? new URL(endpoint).hostname : "";
   if (host.endsWith(".backblazeb2.com")) return TRAITS.b2;
+  if (scheme === "s3" && host === "storage.googleapis.com")
+    return { ...S3, hasTags: false, unpacks: true };
   return host.endsWith(".r2.cloudflarestorage.com") ? TRAITS.r2 : TRAITS[scheme];
 }

@@ -13,8 +13,10 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { NO_HEADERS } from "../../common/object_headers.ts";
 import type { StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
+import type { HeaderCache } from "../../world/header_cache.ts";
 import { ahead, forEachOf } from "../attempts.ts";
 import type { Capabilities, Publishable, PutOrder } from "../capabilities.ts";
 import type { KnownDirectory } from "../known_tree.ts";
@@ -59,6 +61,8 @@ import { S3Copier } from "./s3_copy.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { isThrottling } from "./s3_errors.ts";
+import type { RawHeaders } from "./s3_header_fields.ts";
+import { S3Headers } from "./s3_headers.ts";
 import {
   exists,
   IN_THE_WAY,
@@ -88,6 +92,7 @@ export type S3UfsOptions = S3Options & {
   readonly mode?: number;
   /** Left out: the store has a budget of its own. */
   readonly uploads?: UploadBudget | undefined;
+  readonly headerCache?: HeaderCache | undefined;
   /** False for gateways whose empty folders have no key, so that flat listings miss them. */
   readonly listsFlat?: boolean;
   /** Whether to probe for conditions that can replace checks. Default: false. */
@@ -111,7 +116,8 @@ const LAST_CHARACTER = "\u{10fffd}";
 
 export class S3UnderFileSystem implements UnderFileSystem {
   readonly type: string;
-  readonly capabilities: Capabilities = { paging: this, clock: this, objects: this };
+  readonly capabilities: Capabilities;
+  readonly #headers: S3Headers | null = null;
   readonly #bucket: RenamingBucket;
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
@@ -136,12 +142,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (store === null) {
       const bucket = new S3Bucket(options);
       this.#bucket = bucket;
+      this.#headers = new S3Headers(bucket, options.headerCache);
       this.#mover = new S3Mover(bucket, new S3Copier(bucket, options.copyPartBytes));
     } else {
       const { bucket } = store;
       this.#bucket = bucket;
       this.#mover = new S3Mover(bucket, { copy: (...words) => bucket.copyWhole(...words) });
     }
+    const headers = this.#headers && { headers: this.#headers };
+    this.capabilities = { paging: this, clock: this, objects: this, ...headers };
     this.type = store?.type ?? options.dialect?.type ?? "s3";
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
     this.#root = keyOf(root);
@@ -389,8 +398,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const encrypts = isDirect && encryption !== undefined;
     const smallBytes = isHeld ? PART_BYTES : INLINE_BYTES_MAX;
     return new InlineWriter(encrypts ? null : smallBytes, async () => {
-      const path = isDirect ? await target() : stagingPath;
-      const finish = { ...this.#finishAt(path, true), ...(encrypts && { encryption }) };
+      const final = await target();
+      const headers =
+        (await this.#headers?.forNew(this.#check(final), staging.headers?.())) ?? NO_HEADERS;
+      const path = isDirect ? final : stagingPath;
+      const finish = { ...this.#finishAt(path, true), headers, ...(encrypts && { encryption }) };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       if (isDirect && obsolete !== undefined) writer.failOn(obsolete);
       return {
@@ -425,7 +437,16 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   async #publishAt(key: string, staged: Publishable, options: UfsPublishing): Promise<string> {
-    const publication = new Publication(this.#bucket, this.#conditions, staged, key, options);
+    const headers =
+      staged.kind === "upload" ? null : await this.#headers?.forNew(key, options.headers);
+    const publication = new Publication(
+      this.#bucket,
+      this.#conditions,
+      staged,
+      key,
+      options,
+      headers ?? NO_HEADERS,
+    );
     const kind = staged.kind === "upload" ? "completion" : "create";
     const condition = conditionFor(options.replaces);
     const needed: ConditionKind[] = condition === "nothing" ? [kind] : [kind, "version"];
@@ -475,7 +496,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   async put(order: PutOrder, bytes: Uint8Array, key: string, signal: AbortSignal): Promise<string> {
-    return this.#bucket.putNew(this.#check(order.path), bytes, key, conditionIn(order), signal);
+    return this.#bucket.putNew(
+      this.#check(order.path),
+      bytes,
+      key,
+      conditionIn(order),
+      order.headers,
+      signal,
+    );
   }
 
   async discard({ path, uploadId }: StagedUpload): Promise<void> {
@@ -529,9 +557,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     onThrottled: () => void,
   ): Promise<UfsReader> {
     const key = this.#check(path);
+    const onHeaders = (answer: RawHeaders) => this.#headers?.note(path, fingerprint, answer);
     const open = async (first: number, end: number, signal?: AbortSignal) => {
       try {
-        const pin = { lengthBytes, signal, onRetried: onThrottled };
+        const pin = { lengthBytes, signal, onRetried: onThrottled, onHeaders };
         return await this.#bucket.get(key, { first, last: end - 1 }, fingerprint, pin);
       } catch (error) {
         if (isThrottling(error)) onThrottled();
@@ -540,7 +569,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
     const errorOf = (error: unknown) => this.#bucket.readError(key, error);
     const readInPlace = async (into: Uint8Array, first: number, signal?: AbortSignal) => {
-      const pin = { lengthBytes, signal, onRetried: onThrottled };
+      const pin = { lengthBytes, signal, onRetried: onThrottled, onHeaders };
       return this.#bucket.getInto?.(key, { into, first, etag: fingerprint }, pin) ?? 0;
     };
     return new SequentialReader({ lengthBytes, fingerprint, open, readInPlace, errorOf });

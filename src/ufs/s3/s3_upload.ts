@@ -11,6 +11,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { StagedUpload } from "../../common/staging.ts";
 import { StoreError } from "../store_error.ts";
 import {
@@ -24,6 +25,7 @@ import {
 import type { ObjectBucket, Original, S3Part } from "./s3_client.ts";
 import { copyPrefix } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
+import { withAcceptedHeaders } from "./s3_header_fields.ts";
 import { folderOf } from "./s3_keys.ts";
 import { ifAbsent, makeOnce, newMaker } from "./s3_making.ts";
 import type { UploadBudget } from "./upload_budget.ts";
@@ -55,6 +57,7 @@ export type Finish = UfsConfirming &
   Pick<UfsStaging, "encryption"> & {
     /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
     readonly replaces: boolean;
+    readonly headers?: ObjectHeaders;
     readonly refusal: () => RockpoolError;
     /**
      * Status of the file, once it is written.
@@ -154,9 +157,11 @@ export class S3Writer implements UfsWriter {
     const key = isDirect
       ? this.#key
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
-    const asked = this.#finish.encryption?.asked;
-    const encrypted = asked && (await this.#bucket.beginEncrypted?.(key, this.#maker, asked));
-    const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker));
+    const { encryption, headers } = this.#finish;
+    const asked = encryption?.asked;
+    const encrypted =
+      asked && (await this.#bucket.beginEncrypted?.(key, this.#maker, asked, headers));
+    const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker, headers));
     return { key, uploadId, done: new Set() };
   }
 
@@ -214,12 +219,15 @@ export class S3Writer implements UfsWriter {
   }
 
   async #put(bytes: Uint8Array): Promise<void> {
-    const { replaces, confirm } = this.#finish;
-    if (replaces) return this.#bucket.put(this.#key, bytes, confirm);
+    const { replaces, confirm, headers = NO_HEADERS } = this.#finish;
+    if (replaces)
+      return withAcceptedHeaders(headers, (some) =>
+        this.#bucket.put(this.#key, bytes, confirm, some),
+      );
     await confirm?.();
     await this.#makeNew(async () => {
       this.#etag = await ifAbsent(this.#bucket, this.#key, (over) =>
-        this.#bucket.putNew(this.#key, bytes, this.#maker, over),
+        this.#bucket.putNew(this.#key, bytes, this.#maker, over, headers),
       );
     });
   }

@@ -137,6 +137,7 @@ export class Persister {
       return objects.stage(path, {
         ...options,
         key,
+        headers: () => object.headers,
         target: () => this.#targetOf(mountId, ufsPath),
       });
     }

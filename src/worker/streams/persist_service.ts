@@ -98,7 +98,7 @@ class Staging {
 
   async #put(
     { mountId, tempUfsPath, object }: PersistFileRequest,
-    { path, replacedEtag }: PutOrder,
+    { path, replacedEtag, headers }: PutOrder,
   ): Promise<void> {
     const { objects } = (await this.#deps.mounts.locate(mountId, tempUfsPath, "persist")).ufs
       .capabilities;
@@ -111,7 +111,12 @@ class Staging {
     try {
       mark("persist.sentByWorker");
       this.#answer({
-        etag: await objects.put({ path, replacedEtag }, this.#held, object.key, this.#signal),
+        etag: await objects.put(
+          { path, replacedEtag, headers },
+          this.#held,
+          object.key,
+          this.#signal,
+        ),
       });
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;

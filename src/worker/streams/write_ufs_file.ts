@@ -7,6 +7,7 @@
 import { cannotEncrypt, SSE_S3, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
+import type { NewHeaders } from "../../common/object_headers.ts";
 import {
   encodeReceipt,
   parseStagingPath,
@@ -57,6 +58,7 @@ export async function openUfsSink(
   // Without the bits that let others run a program as its owner.
   const rights = { owner, group, mode: mode & 0o777 };
   const asked = options?.encryption ?? (options?.isEncrypted === true ? SSE_S3 : undefined);
+  let headers: NewHeaders | undefined;
   /** @throws RockpoolError unless the leader confirms that the file is still being written */
   const target = async () => {
     const writtenFileId = id === -1n ? undefined : id;
@@ -64,6 +66,7 @@ export async function openUfsSink(
     const file = await leaderCalls.unary(UserRights.methods.Check, request);
     if (asked && usesKms(asked) && ufs.capabilities.objects && file.keepsEncryption !== true)
       throw cannotEncrypt(asked, "the leader has an older release. Upgrade all masters");
+    ({ headers } = file);
     return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
   };
   let confirmed: string | undefined;
@@ -75,8 +78,12 @@ export async function openUfsSink(
   const open = async () => {
     if (name === null) return asStaging(await ufs.create(path, rights));
     return (
-      ufs.capabilities.objects?.stage(path, { key: name.key, target, encryption }) ??
-      stageFile(location, name, rights)
+      ufs.capabilities.objects?.stage(path, {
+        key: name.key,
+        target,
+        encryption,
+        headers: () => headers,
+      }) ?? stageFile(location, name, rights)
     );
   };
   // HDFS charges a whole block for each open file, so its room may be back in a moment.

@@ -1,13 +1,14 @@
 /**
  * Keeps metadata eviction from dropping the only copy of an S3 object's metadata.
  *
- * The under store has only the object's bytes, which are useless without a client-side encryption
+ * A store may have only the object's bytes, which are useless without a client-side encryption
  * key or a content encoding. Like an unpersisted file, such an inode cannot be reloaded.
  * src/s3/attributes.ts has the format.
  * @module
  */
 
 import { RockpoolError } from "../../../common/errors.ts";
+import { INCIDENTAL_METADATA } from "../../../common/object_headers.ts";
 import type { Path } from "../../../common/path.ts";
 import { STICKY } from "../../../common/posix.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
@@ -19,8 +20,6 @@ import { locksOf } from "../../model/session.ts";
 
 const ATTRIBUTE = "rockpool.s3";
 const DECODER = new TextDecoder();
-/** Times, modes and digests of the source file, which rclone and s3cmd attach by default. */
-const INCIDENTAL_KEYS: ReadonlySet<string> = new Set(["mtime", "md5chksum", "s3cmd-attrs"]);
 
 /** Digests and the content type do not count: every object has them, and can be read without. */
 function hasObjectMetadata({ xattr }: Inode): boolean {
@@ -28,7 +27,7 @@ function hasObjectMetadata({ xattr }: Inode): boolean {
   if (bytes === undefined) return false;
   try {
     const { meta, tags, retain, hold, locks, headers } = Object(JSON.parse(DECODER.decode(bytes)));
-    const hasMeta = Object.keys(meta ?? {}).some((key) => !INCIDENTAL_KEYS.has(key));
+    const hasMeta = Object.keys(meta ?? {}).some((key) => !INCIDENTAL_METADATA.includes(key));
     return [hasMeta, tags, retain, hold, locks, headers?.["content-encoding"]].some(Boolean);
   } catch (error) {
     if (error instanceof SyntaxError) return false; // the S3 API ignores it, too

@@ -17,6 +17,7 @@ import { type Command, innerOf } from "../../model/command.ts";
 import { editsOf, sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { FileInode } from "../../model/inode.ts";
+import { newHeadersOf } from "../../model/new_headers.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -104,7 +105,12 @@ export class JournaledPersistQueue implements PersistQueue {
     const tempUfsPath = this.#places.pathFor(fileId, givenUfsPath);
     const { mount, ufsPath } = view.mounts().resolve(path);
     const prefix = primary.id === fileId ? storedPrefixOf(file, blocks) : undefined;
-    const object = { ufsPath, key: contentKeyOf(view, fileId), prefix };
+    const object = {
+      ufsPath,
+      key: contentKeyOf(view, fileId),
+      prefix,
+      headers: newHeadersOf(file),
+    };
     const task = {
       fileId,
       tempUfsPath,

@@ -6,6 +6,7 @@
 import { isRockpoolError, statusName } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
+import type { NewHeaders } from "../../../common/object_headers.ts";
 import type { HeldObject, Publishable } from "../../../ufs/capabilities.ts";
 import { S3Error } from "../../../ufs/s3/s3_errors.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";
@@ -19,6 +20,7 @@ export type PersistTask = {
   readonly object?: {
     readonly ufsPath: string;
     readonly key: string;
+    readonly headers?: NewHeaders | undefined;
     readonly prefix:
       | (StoreVersion & { readonly blockCount: number; readonly isWhole: boolean })
       | undefined;

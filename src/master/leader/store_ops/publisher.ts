@@ -19,6 +19,7 @@ import { queuedVersionOf } from "../../model/edits/revisions.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { ufsParentOf } from "../../model/mount_table.ts";
+import { newHeadersOf } from "../../model/new_headers.ts";
 import { reserves } from "../../model/rules.ts";
 import { hasDigests } from "../../model/stored_times.ts";
 import { contentKeyOf } from "./content_key.ts";
@@ -40,7 +41,10 @@ import {
 type Commit = ActionOf<"commitFile">;
 type Publish = ActionOf<"publish">;
 
-type Publication = Pick<Commit, "ufsPath" | "lengthBytes" | "owner" | "group" | "mode"> & {
+type Publication = Pick<
+  Commit,
+  "fileId" | "ufsPath" | "lengthBytes" | "owner" | "group" | "mode"
+> & {
   readonly replaces: Versions;
   /** Marks the object, so that a later attempt recognizes it. Undefined: there is none. */
   readonly key: string | undefined;
@@ -129,11 +133,18 @@ async function giveName(attempt: Attempt, publication: Publication): Promise<str
 }
 
 /** @returns the fingerprint; null when there is no such object */
-async function publishObject(attempt: Attempt, { object, key, ufsPath, replaces }: Publication) {
+async function publishObject(attempt: Attempt, publication: Publication) {
+  const { fileId, object, key, ufsPath, replaces } = publication;
   const { objects } = attempt.store.capabilities;
   if (objects === undefined || key === undefined || (object === null && !attempt.mayBeDone))
     return null;
-  return objects.publish(object, pathWithinStore(ufsPath), { ...changeOf(attempt), key, replaces });
+  const headers = newHeadersOf(attempt.view.inode(fileId));
+  return objects.publish(object, pathWithinStore(ufsPath), {
+    ...changeOf(attempt),
+    key,
+    replaces,
+    headers,
+  });
 }
 
 /** @returns the fingerprint; null when there is no such file */

@@ -7,6 +7,7 @@ import { hasReason, isRockpoolError, RockpoolError } from "../../../common/error
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { mark } from "../../../common/marks.ts";
+import { keepsHeaders } from "../../../common/object_headers.ts";
 import { orNull } from "../../../common/or_null.ts";
 import { nameOf, type Path, parentOf } from "../../../common/path.ts";
 import type { PosixAttributes } from "../../../common/posix.ts";
@@ -38,6 +39,7 @@ import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
+import { REWRITTEN } from "../../model/new_headers.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
 import { attributeFieldsOf } from "../../model/posix/attributes.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
@@ -111,7 +113,7 @@ export class FileWrites {
   }
 
   #openCommand(call: Call, path: Path, options: CreateFileOptions): Open {
-    const { world, umask } = this.#parts;
+    const { state, world, umask } = this.#parts;
     const {
       firstBlock,
       isAsyncPersist,
@@ -122,6 +124,8 @@ export class FileWrites {
       ...file
     } = options;
     const digits = () => world.random.uint32().toString(16).padStart(8, "0");
+    if (placement === "rewrite" && keepsHeaders(state.view.mounts().resolve(path).ufsPath))
+      file.xattr = { ...file.xattr, [REWRITTEN]: new Uint8Array() };
     return {
       kind: "openFile",
       file: { path, ...file },

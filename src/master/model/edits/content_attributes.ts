@@ -7,7 +7,7 @@
  */
 type Xattr = Readonly<Record<string, Uint8Array>>;
 
-const OBJECT = "rockpool.s3";
+export const OBJECT = "rockpool.s3";
 const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 
 export function xattrForNewContent(old: Xattr): Xattr {
@@ -26,7 +26,7 @@ function isShallow(value: unknown, depthMax = 8): boolean {
 }
 
 /** None for a missing or damaged attribute. */
-function fieldsOf(bytes: Uint8Array | undefined): [string, unknown][] {
+export function fieldsOf(bytes: Uint8Array | undefined): [string, unknown][] {
   if (bytes === undefined) return [];
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(bytes));

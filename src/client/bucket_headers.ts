@@ -1,0 +1,66 @@
+/**
+ * The headers and tags that files have in their buckets. The owner of a file's first block is
+ * asked, since it has seen them when it fetched that block.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { blockIdOf, containerIdOf, type InodeId } from "../common/ids.ts";
+import type { ObjectHeaders } from "../common/object_headers.ts";
+import { byOwnership } from "../common/placement.ts";
+import { type StoredFileInit, StoredHeaders } from "../proto/gen/rockpool_internal.ts";
+import type { MethodShape } from "../rpc/service.ts";
+import type { ClientContext } from "./context.ts";
+import type { FileStatus } from "./file_status.ts";
+import { ufsOptions } from "./read/block_read.ts";
+
+const { GetHeaders, SetTags } = StoredHeaders.methods;
+const CALL_MS = 60_000;
+const WORKERS_MAX = 2;
+
+/** Both calls throw RockpoolError UNIMPLEMENTED for other stores, and with workers of 0.4.0. */
+export class BucketHeaders {
+  readonly #context: ClientContext;
+
+  constructor(context: ClientContext) {
+    this.#context = context;
+  }
+
+  /** @param how `isExact`: asks the bucket now, also for `x-amz-tagging` */
+  async get(status: FileStatus, how: { readonly isExact: boolean }): Promise<ObjectHeaders> {
+    return (await this.#call(GetHeaders, { file: this.#fileOf(status), ...how })).headers;
+  }
+
+  /** Does nothing if the bucket refuses tags, or has another version. */
+  async setTags(status: FileStatus, tags: ReadonlyMap<string, string>): Promise<void> {
+    await this.#call(SetTags, { file: this.#fileOf(status), tags });
+  }
+
+  #fileOf(status: FileStatus): StoredFileInit {
+    const { id, ufsPath, mountId, lengthBytes, modifiedMs, isPersisted, ufsFingerprint } = status;
+    const blockId = blockIdOf(containerIdOf(id as InodeId), 0); // an id of the masters
+    const block = { id: blockId, blockLengthBytes: lengthBytes };
+    const granted = status.grant && ufsOptions(status, block, "CACHE", this.#context.user);
+    const fingerprint = isPersisted ? ufsFingerprint : "";
+    return { blockId, ufs: granted ?? { ufsPath, mountId }, fingerprint, modifiedMs };
+  }
+
+  async #call<Q, S, QInit extends { readonly file: StoredFileInit }, SInit>(
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+  ): Promise<S> {
+    const { workers, liveness, workerPort } = this.#context;
+    const live = liveness.responsive((await workers.list(null)).filter(({ isLive }) => isLive));
+    let failure = new RockpoolError("UNAVAILABLE", "No worker can ask the bucket", "Start one");
+    for (const { address } of byOwnership(request.file.blockId, live).slice(0, WORKERS_MAX))
+      try {
+        return await liveness.unlessSilent(
+          address,
+          workerPort.unary(address, method, request, CALL_MS),
+        );
+      } catch (error) {
+        if (!isRockpoolError(error, "UNAVAILABLE")) throw error;
+        failure = error;
+      }
+    throw failure;
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Shows an object that was not written through S3 with the headers and tags of its bucket.
+ * @module
+ */
+import type { FileStatus } from "../client/file_status.ts";
+import type { FileSystem } from "../client/file_system.ts";
+import { AS_KNOWN } from "../client/options.ts";
+import { ignoring } from "../common/errors.ts";
+import { typeByExtension } from "../common/media_types.ts";
+import {
+  CONTENT_HEADERS,
+  keepsHeaders,
+  META,
+  NO_HEADERS,
+  type ObjectHeaders,
+  TAGGING,
+} from "../common/object_headers.ts";
+import type { HeaderCache } from "../world/header_cache.ts";
+import { ATTRIBUTE, decodeAttributes, type ObjectAttributes } from "./attributes.ts";
+
+const isInBucket = ({ isDirectory, ufsPath }: FileStatus) => !isDirectory && keepsHeaders(ufsPath);
+const isDescribedByBucket = (status: FileStatus) =>
+  isInBucket(status) && !status.xattr.has(ATTRIBUTE);
+const isStored = ({ isPersisted, storedRevision }: FileStatus) =>
+  isPersisted || storedRevision !== null;
+
+/** For GET and HEAD. Cached bytes are served without them while the bucket does not answer. */
+export async function storedHeaders(
+  files: FileSystem,
+  status: FileStatus,
+  cache: HeaderCache,
+): Promise<ObjectHeaders> {
+  if (!isDescribedByBucket(status)) return NO_HEADERS;
+  if (!isStored(status)) return typeByExtension(status.path);
+  const version = `${status.id} ${status.ufsFingerprint}`;
+  const known = cache.get(version);
+  if (known !== undefined) return known;
+  const headers = await files.bucketHeaders.get(status, { isExact: false }).catch(ignoring());
+  // None come while the object is being renamed.
+  if (headers !== null && headers.size > 0) cache.set(version, headers);
+  return headers ?? NO_HEADERS;
+}
+
+/** For copies and tags, which fail rather than go without what the bucket has now. */
+export async function exactAttributes(
+  files: FileSystem,
+  status: FileStatus,
+): Promise<ObjectAttributes> {
+  const attributes = decodeAttributes(status.xattr);
+  if (!isDescribedByBucket(status)) return attributes;
+  const stored = isStored(status)
+    ? await files.bucketHeaders.get(status, { isExact: true }).catch(ignoring("UNIMPLEMENTED"))
+    : typeByExtension(status.path);
+  const all = [...(stored ?? [])];
+  const meta = all.filter(([name]) => name.startsWith(META));
+  return {
+    ...attributes,
+    headers: Object.fromEntries(all.filter(([name]) => CONTENT_HEADERS.includes(name))),
+    meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META.length), value])),
+    tags: Object.fromEntries(new URLSearchParams(stored?.get(TAGGING))),
+  };
+}
+
+/** Brings an object's tags to its bucket, and again if another gateway has changed them since. */
+export async function storeTags(files: FileSystem, object: FileStatus): Promise<void> {
+  if (!isInBucket(object)) return;
+  const options = { ...AS_KNOWN, awaitsPersist: true };
+  for (let sent = ""; ; ) {
+    const status = await files.getStatus(object.path, options).catch(ignoring("NOT_FOUND"));
+    if (status?.isPersisted !== true || !status.xattr.has(ATTRIBUTE)) return;
+    const tags = Object.entries(decodeAttributes(status.xattr).tags);
+    if (JSON.stringify(tags) === sent) return;
+    sent = JSON.stringify(tags);
+    await files.bucketHeaders
+      .setTags(status, new Map(tags))
+      .catch(ignoring("UNIMPLEMENTED", "PERMISSION_DENIED"));
+  }
+}

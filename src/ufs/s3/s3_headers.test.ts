@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { FakeS3 } from "./s3_fixture.ts";
+import { S3UnderFileSystem } from "./s3_ufs.ts";
+
+async function started(t: TestContext) {
+  const s3 = new FakeS3();
+  await s3.start();
+  t.after(() => s3.stop());
+  return { s3, store: new S3UnderFileSystem("/", s3.options) };
+}
+
+test("an object is stored without the headers that its bucket refuses", async (t) => {
+  const { s3, store } = await started(t);
+  const own = new Map([
+    ["x-amz-tagging", "a=b"],
+    ["x-amz-meta-name", "ü\n"],
+    ["x-amz-meta-rockpool-former-etags", "another"],
+    ["content-language", "a\r\nb"],
+  ]);
+  for (const [refused, wanted] of [
+    ["none", ["a=b", "=?UTF-8?B?w7wK?="]],
+    ["x-amz-tagging", ["=?UTF-8?B?w7wK?="]],
+    ["x-amz-meta-name", []],
+  ] as const) {
+    let sent: unknown;
+    s3.gate = ({ method, headers }) => {
+      if (method === "PUT") sent = [...own.keys()].flatMap((name) => headers[name] ?? []);
+      return refused in headers ? { status: 403, code: "AccessDenied" } : null;
+    };
+    const options = { key: "k", replaces: false, headers: { own, inherits: false } };
+    await store.publish({ kind: "inline", bytes: Buffer.from("x") }, `/${refused}`, options);
+    assert.deepEqual([sent, s3.objects.has(refused)], [wanted, true]);
+  }
+});
+
+test("tags are not sent to a server that would take them for the object's bytes", async (t) => {
+  const { s3, store } = await started(t);
+  s3.put("f", "bytes");
+  const methods: unknown[] = [];
+  s3.gate = ({ method }) => {
+    methods.push(method);
+    return null;
+  };
+  const version = { path: "/f", fingerprint: "", modifiedMs: 0 };
+  await store.capabilities.headers?.setTags(version, new Map([["a", "b"]]));
+  assert.deepEqual(methods, ["GET"]);
+});

@@ -1,0 +1,58 @@
+/**
+ * StoredHeaders: the headers and tags that a file has in its bucket.
+ * @module
+ */
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { ignoring, RockpoolError } from "../../common/errors.ts";
+import { type StoredFile, StoredHeaders } from "../../proto/gen/rockpool_internal.ts";
+import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+import type { World } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
+import type { DataAccess } from "./data_access.ts";
+import { requiredBlockId } from "./local_block.ts";
+import type { Mounts } from "./mounts.ts";
+
+/** Reads of cached bytes wait so long for a store, and then leave it alone for a while. */
+const WAIT_MS = 3000;
+const PAUSE_MS = 10_000;
+const MOUNTS_MAX = 1024;
+
+type Deps = Pick<World, "clock" | "timers"> & {
+  readonly access: DataAccess;
+  readonly mounts: Mounts;
+};
+
+export function storedHeadersTable({ access, mounts, clock, timers }: Deps): ServiceTable {
+  const failedMs = new BoundedMap<bigint | undefined, number>(MOUNTS_MAX);
+
+  const locate = async (file: StoredFile, context: CallContext, intent: "read" | "write") => {
+    const place = await access.read(context, requiredBlockId(file.blockId), file.ufs);
+    const { ufs, path } = await mounts.locate(place?.mountId, place?.ufsPath, intent);
+    const store = ufs.capabilities.headers;
+    if (store === undefined) throw new RockpoolError("UNIMPLEMENTED", `${path} has no headers`);
+    return { store, version: { path, fingerprint: file.fingerprint, modifiedMs: file.modifiedMs } };
+  };
+
+  const get = unary(StoredHeaders.methods.GetHeaders, async ({ file, isExact }, context) => {
+    const { store, version } = await locate(file, context, "read");
+    const known = isExact ? await store.fetch(version, true) : store.known(version);
+    if (known !== undefined) return { headers: known };
+    const { mountId } = file.ufs;
+    if (clock.monotonicMs() >= (failedMs.get(mountId) ?? -Infinity) + PAUSE_MS) {
+      const fetched = store.fetch(version, false).catch(ignoring("UNAVAILABLE"));
+      const headers = await orTimeout(timers, WAIT_MS, fetched);
+      if (headers !== null) return { headers };
+      failedMs.set(mountId, clock.monotonicMs());
+    }
+    throw new RockpoolError("UNAVAILABLE", `The store of ${version.path} does not answer`);
+  });
+
+  const set = unary(StoredHeaders.methods.SetTags, async ({ file, tags }, context) => {
+    await access.write(context, requiredBlockId(file.blockId), true);
+    const { store, version } = await locate(file, context, "write");
+    await store.setTags(version, tags);
+    return {};
+  });
+
+  return { name: StoredHeaders.name, isAuthenticated: true, methods: [get, set] };
+}
