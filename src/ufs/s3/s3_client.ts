@@ -197,12 +197,7 @@ export class S3Bucket {
     etag: string | null = null,
     pin: Pin | null = null,
   ): Promise<Readable> {
-    return this.#call(`read ${this.#at(key)}`, async ({ sdk, client, lean }) => {
-      if (pin !== null && range !== null && lean !== null) {
-        const headers = { range: `bytes=${range.first}-${range.last}`, "if-match": `"${etag}"` };
-        const sent = await lean.get(key, headers, pin);
-        if (sent !== null) return pinnedBody(sent, { range, etag }, pin, this.#at(key));
-      }
+    return this.#call(`read ${this.#at(key)}`, async ({ sdk, client }) => {
       const command = new sdk.GetObjectCommand({
         ...this.#key(key),
         ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),

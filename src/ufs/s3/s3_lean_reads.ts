@@ -25,7 +25,7 @@ import type { StoreClock } from "../store_clock.ts";
 import { directConnector } from "./s3_agents.ts";
 import { bare, type Listed } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
-import type { Pin, PinnedAnswer, PlacedRange } from "./s3_pinned_read.ts";
+import type { Pin, PlacedRange } from "./s3_pinned_read.ts";
 import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
 
@@ -47,7 +47,6 @@ type Template = {
 type Read = Pick<ReadRequest, "method" | "query"> & {
   readonly key: string;
   readonly headers?: Headers;
-  readonly signal?: AbortSignal | undefined;
 };
 
 const READ_COMMAND = /^(GetObject|HeadObject|ListObjectsV2)Command$/;
@@ -116,15 +115,6 @@ export class LeanReads {
     };
   }
 
-  get(key: string, headers: Headers, { signal, onRetried }: Pin): Promise<PinnedAnswer | null> {
-    return this.#read({ method: "GET", key, query: "x-id=GetObject", headers, signal }, (Body) => {
-      if (THROTTLED.includes(Body.statusCode ?? 0)) onRetried();
-      if (Body.statusCode !== 206) return null;
-      const { etag: ETag, "content-range": ContentRange, "content-length": length } = Body.headers;
-      return { Body, ETag, ContentRange, ContentLength: Number(length), $metadata: {} };
-    });
-  }
-
   /** Receives a range of one version in place. @returns how many of its first bytes have come */
   async getInto(key: string, { into, first, etag }: PlacedRange, pin: Pin): Promise<number> {
     const template = this.#template;
@@ -191,7 +181,7 @@ export class LeanReads {
     } catch {
       // The SDK's own attempt reports what is wrong.
     }
-    if (read.signal?.aborted !== true) this.#template = null;
+    this.#template = null;
     return null;
   }
 
@@ -211,11 +201,11 @@ export class LeanReads {
 
   async #send(template: Template, read: Read): Promise<IncomingMessage> {
     const { connection } = template;
-    const { method, signal } = read;
+    const { method } = read;
     const { target, headers } = await this.#signed(template, read);
     const send = connection.protocol === "https:" ? httpsRequest : httpRequest;
     return new Promise((resolve, reject) => {
-      const request = send({ ...connection, method, path: target, headers, signal }, resolve);
+      const request = send({ ...connection, method, path: target, headers }, resolve);
       request
         .on("error", reject)
         .on("timeout", () => request.destroy())
