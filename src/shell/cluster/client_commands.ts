@@ -183,10 +183,7 @@ export const setupCommand = (project: string): Command => ({
     const lines = render({
       jar: given.value("jar") ?? (await provideJar(project, folder, console)),
       jvm: [...(await mastersOf(session, given)), ...jvmSettings(configuration, login)],
-      hadoop: hadoopSettings(
-        await session.masters(),
-        mounts.map(({ ufsUri }) => ufsUri),
-      ),
+      hadoop: hadoopSettings(await session.masters(), mounts),
     });
     await say(console, lines.join("\n"));
     return EXIT_OK;

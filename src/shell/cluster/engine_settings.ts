@@ -2,6 +2,7 @@
  * The settings with which an engine uses a cluster through Rockpool's jar, in the engine's syntax.
  * @module
  */
+import type { MountPoint } from "../../client/file_status.ts";
 import { quote } from "../../common/quote.ts";
 import { canonicalLocation } from "../../common/store_location.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
@@ -32,6 +33,9 @@ const DRIVERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   oss: { oss: `${FS}.aliyun.oss.AliyunOSSFileSystem` },
   obs: { obs: `${FS}.obs.OBSFileSystem` },
 };
+
+const COMMITTERS = "rockpool.hadoop.CommitterFactory";
+const FILE_COMMITTERS = "org.apache.hadoop.mapreduce.lib.output.FileOutputCommitterFactory";
 
 const POLICY = "rockpool.failover.ResponsiveWorkerPolicy";
 /** The cluster's own values of these are kept. */
@@ -72,21 +76,43 @@ function schemeSettings([scheme, driver]: Setting): readonly Setting[] {
   return [
     [`fs.${scheme}.impl`, "rockpool.hadoop.CachedFileSystem"],
     [`fs.AbstractFileSystem.${scheme}.impl`, "rockpool.hadoop.CachedFs"],
-    [`rockpool.fs.${scheme}.impl`, driver],
-    // A driver's own committers refuse any other file system.
+    // A driver that the site's files name, such as EMR's, takes precedence.
+    [`rockpool.fs.${scheme}.default.impl`, driver],
+    // The committers of other stores give the same result as Hadoop's, and some refuse our class.
     [
       `mapreduce.outputcommitter.factory.scheme.${scheme}`,
-      "org.apache.hadoop.mapreduce.lib.output.FileOutputCommitterFactory",
+      scheme.startsWith("s3") ? COMMITTERS : FILE_COMMITTERS,
     ],
   ];
 }
 
-/** @param storeUris of the mounts. Schemes of other kinds of stores keep their drivers */
+const kindOf = ({ ufsUri }: MountPoint) => canonicalLocation(ufsUri).store.replace(/:.*/, "");
+
+/** `URI` or `URI;ENDPOINT`, as Mounts.java parses it. */
+function mountEntry({ ufsUri, properties }: MountPoint): string {
+  return [ufsUri, properties.get("alluxio.underfs.s3.endpoint") ?? []]
+    .flat()
+    .map((part) => part.replace(/[^:/@=]+/g, encodeURIComponent))
+    .join(";");
+}
+
+/** Schemes of other kinds of stores keep their drivers. */
+function storeSettings(mounts: readonly MountPoint[]): readonly Setting[] {
+  const served = mounts.filter((mount) => kindOf(mount) in DRIVERS);
+  if (served.length === 0) return [];
+  const kinds = [...new Set(served.map(kindOf))];
+  return [
+    ...kinds.flatMap((kind) => Object.entries(DRIVERS[kind] ?? {})).flatMap(schemeSettings),
+    ["rockpool.fs.staging", "true"],
+    ["rockpool.fs.fallback", "true"],
+    ["rockpool.fs.mounts", served.map(mountEntry).join()],
+  ];
+}
+
 export function hadoopSettings(
   masters: readonly string[],
-  storeUris: readonly string[],
+  mounts: readonly MountPoint[],
 ): readonly Setting[] {
-  const kinds = new Set(storeUris.map((uri) => canonicalLocation(uri).store.replace(/:.*/, "")));
   return [
     ["fs.alluxio.impl", "alluxio.hadoop.FileSystem"],
     ["fs.AbstractFileSystem.alluxio.impl", "alluxio.hadoop.AlluxioFileSystem"],
@@ -94,7 +120,7 @@ export function hadoopSettings(
     ...masters.map(
       (address, at): Setting => [`alluxio.master.rpc.address.rockpool.m${at + 1}`, address],
     ),
-    ...[...kinds].flatMap((kind) => Object.entries(DRIVERS[kind] ?? {})).flatMap(schemeSettings),
+    ...storeSettings(mounts),
   ];
 }
 
@@ -110,6 +136,11 @@ const javaOptions = (jvm: readonly Setting[]) =>
   [...JVM_FLAGS, ...jvm.map(asJavaOption)].map(quotedIfSpaced);
 
 function forSpark({ jar, jvm, hadoop }: EngineSetup): readonly string[] {
+  // Jobs often name S3A's factory for its scheme, and this key takes precedence over that. It
+  // applies to all schemes, so it would break MapReduce jobs that lack the jar.
+  const ofCommitters: readonly Setting[] = hadoop.some(([, value]) => value === COMMITTERS)
+    ? [["mapreduce.outputcommitter.factory.class", COMMITTERS]]
+    : [];
   return [
     "# For conf/spark-defaults.conf. Every host needs the jar under this path.",
     ...["driver", "executor"].flatMap((role) => [
@@ -117,7 +148,7 @@ function forSpark({ jar, jvm, hadoop }: EngineSetup): readonly string[] {
       // Spark joins these with a job's own extraJavaOptions.
       `spark.${role}.defaultJavaOptions=${javaOptions(jvm).join(" ")}`,
     ]),
-    ...hadoop.map((setting) => `spark.hadoop.${asProperty(setting)}`),
+    ...[...hadoop, ...ofCommitters].map((setting) => `spark.hadoop.${asProperty(setting)}`),
   ];
 }
 
@@ -134,6 +165,7 @@ function forHadoop({ jar, jvm, hadoop }: EngineSetup): readonly string[] {
     `export HADOOP_CLIENT_OPTS=${quote(options)}" $HADOOP_CLIENT_OPTS"`,
     "",
     "<!-- For etc/hadoop/core-site.xml, inside its configuration element. -->",
+    "<!-- If it names a driver in fs.SCHEME.impl, rename that key to rockpool.fs.SCHEME.impl. -->",
     ...hadoop.map(asXml),
     "",
     "<!-- For etc/hadoop/mapred-site.xml, if you run MapReduce. Give jobs the jar with -libjars. -->",

@@ -3,6 +3,7 @@ package rockpool.hadoop;
 import alluxio.wire.MountPointInfo;
 import java.io.IOException;
 import java.net.URI;
+import java.net.URLDecoder;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -18,6 +19,7 @@ import org.apache.hadoop.security.AccessControlException;
 /** Where a cluster shows the paths of one store, such as a bucket. Paths are compared with a slash at their end. */
 final class Mounts {
   private static final Pattern LOCATION = Pattern.compile("([^:/]+)://([^/]*)(.*)", Pattern.DOTALL);
+  private static final String ENDPOINT = "alluxio.underfs.s3.endpoint";
 
   /** The mount points of all stores. */
   private final Map<String, MountPointInfo> points = new HashMap<>();
@@ -32,9 +34,24 @@ final class Mounts {
       Matcher location = LOCATION.matcher(mount.getUfsUri());
       if (location.matches() && storeName(location.group(1), location.group(2)).equals(name)) {
         pointByDirectory.put(slashed(location.group(3)), slashed(point));
-        Optional.ofNullable(mount.getProperties().get("alluxio.underfs.s3.endpoint")).ifPresent(endpoints::add);
+        Optional.ofNullable(mount.getProperties().get(ENDPOINT)).ifPresent(endpoints::add);
       }
     });
+  }
+
+  /** Parses entries of the form URI or URI;ENDPOINT, each percent-encoded. The result tells only whether a location is mounted. */
+  static Mounts listed(URI store, String[] entries) throws IOException {
+    Map<String, MountPointInfo> table = new HashMap<>();
+    for (String entry : entries) {
+      String[] parts = entry.split(";", 2);
+      if (!LOCATION.matcher(parts[0]).matches()) {
+        throw new IOException("rockpool.fs.mounts has \"" + entry + "\", which is no URI. Take its value from: rockpool client setup");
+      }
+      table.put("/" + table.size(), new MountPointInfo()
+          .setUfsUri(URLDecoder.decode(parts[0], "UTF-8"))
+          .setProperties(parts.length == 1 ? Collections.emptyMap() : Collections.singletonMap(ENDPOINT, URLDecoder.decode(parts[1], "UTF-8"))));
+    }
+    return new Mounts(store, table);
   }
 
   /** A bucket of the same name on another server holds other data. The endpoint "" is Amazon's. */
