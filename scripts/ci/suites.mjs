@@ -197,6 +197,12 @@ export const ROTATION = [
     files: below("test/engines", "client_jar hadoop tables"),
     watches: ["hadoop/"],
   },
+  {
+    name: "s3a",
+    seconds: 360,
+    files: below("test/engines", "s3a_outage s3a_parity s3a_spark"),
+    watches: ["hadoop/", "src/shell/cluster/engine_settings"],
+  },
   { name: "hadoop-shell", seconds: 100, files: ["test/interop/hadoop_shell"], watches: JAVA_API },
   { name: "spark", seconds: 450, files: ["test/engines/spark"], watches: JAVA_API },
   {

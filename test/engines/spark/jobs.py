@@ -9,6 +9,7 @@ import sys
 import time
 import traceback
 
+from pyspark import TaskContext
 from pyspark.sql import SparkSession, functions as F
 
 ROWS_PER_PART = 5000
@@ -101,6 +102,17 @@ def interrupted(spark, base, parts, meetings, folder):
     return told(spark.read.parquet(f"{base}/interrupted"))
 
 
+def interrupted_query(spark, path, folder):
+    """Reads a table, and waits at the first row of its second task until something has been done to the cluster."""
+
+    def passed(value):
+        if TaskContext.get().partitionId() == 1 and not os.path.exists(os.path.join(folder, "go-on-1")):
+            meet(folder, 1)
+        return value
+
+    return told(spark.read.parquet(path).withColumn("id", F.udf(passed, "long")("id")))
+
+
 def stream(spark, base, files, meetings, folder, settings):
     """A structured stream, one file of its source after the other, whose checkpoints and results are on the path."""
     for key, value in settings.items():
@@ -135,7 +147,7 @@ def sql(spark, statement):
     return [list(row) for row in spark.sql(statement).collect()]
 
 
-JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, stream, partitioned, sql]}
+JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, interrupted_query, stream, partitioned, sql]}
 
 
 def main():
