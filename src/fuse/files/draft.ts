@@ -271,8 +271,9 @@ export class Draft {
     throw new FuseError("ESTALE");
   }
 
-  /** Saves the bytes as another file. Of a stream, only what was written in sequence. */
+  /** Saves the bytes as another file. A stream goes without its patches. */
   async saveAs({ files }: HeldClient, path: string, base: Base, mode: number): Promise<void> {
+    if (this.stream !== null && this.hasTail) await this.streamTail();
     if (this.stream !== null)
       return void (await this.stream.publish({}, { path, isOverwrite: false, mode }));
     await this.#dropUpload();

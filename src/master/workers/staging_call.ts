@@ -30,9 +30,10 @@ export class StagingCall {
   readonly #onEnd: () => void;
   #state: "idle" | "waiting" | "ended" = "idle";
 
-  constructor(call: Call, onEnd: () => void) {
+  constructor(call: Call, signal: AbortSignal, onEnd: () => void) {
     this.#call = call;
     this.#onEnd = onEnd;
+    signal.addEventListener("abort", () => this.#end());
   }
 
   /** Ends the stream, unless the result has a held object. */

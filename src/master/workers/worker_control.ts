@@ -80,7 +80,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
       const options = { deadlineMs, signal };
       const stream = await entry.channel.bidi(methods.StageFile, options);
       entry.callCount++;
-      const call = new StagingCall(stream, () => entry.callCount--);
+      const call = new StagingCall(stream, signal, () => entry.callCount--);
       const result = await call.stage(request, obsolete).catch(ignoring("UNIMPLEMENTED"));
       // An older worker passes a small object on to the leader.
       return result ?? resultOf(await entry.channel.unary(methods.PersistFile, request, options));

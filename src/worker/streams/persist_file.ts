@@ -97,6 +97,12 @@ export class Persister {
     return run;
   }
 
+  /** Counts a held object as a running request. @returns a function that ends that */
+  hold(mountId: bigint): () => void {
+    this.#counts.set(mountId, (this.#counts.get(mountId) ?? 0) + 1);
+    return () => this.#release(mountId);
+  }
+
   #release(mountId: bigint): void {
     const left = (this.#counts.get(mountId) ?? 0) - 1;
     if (left > 0) this.#counts.set(mountId, left);

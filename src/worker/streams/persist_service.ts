@@ -72,19 +72,22 @@ class Staging {
     // The memory of a message is reused for the next one.
     const file = { ...given, content: given.content && Buffer.from(given.content) };
     const run = this.#deps.persister.stage(file, true);
-    const report = async () => {
-      const staged = await run.staged;
-      const isHeld = staged.kind === "inline";
-      if (isHeld) this.#held = staged.bytes;
-      this.#answer({ staged: responseOf(file, staged, isHeld), isHeld });
-    };
     const follow = async () => {
       for (let request = await next(); request !== undefined; request = await next()) {
         if (request.isObsolete) run.obsolete.abort(mustResend("The upload is obsolete"));
         if (request.put) await this.#put(file, request.put);
       }
     };
-    await Promise.all([report(), follow()]);
+    const following = follow();
+    const report = async () => {
+      const staged = await run.staged;
+      const isHeld = staged.kind === "inline";
+      this.#answer({ staged: responseOf(file, staged, isHeld), isHeld });
+      if (!isHeld) return;
+      this.#held = staged.bytes;
+      await following.finally(this.#deps.persister.hold(file.mountId));
+    };
+    await Promise.all([report(), following]);
   }
 
   /** The monotonic clock stands still while a machine is suspended, so both clocks count. */

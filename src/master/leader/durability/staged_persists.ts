@@ -10,7 +10,7 @@ import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 
-/** For each store. Bounds the memory of small objects while that answers, but takes none. */
+/** For each store. Bounds the small objects that older workers pass on to the leader. */
 const HELD_MAX = 128;
 
 type Parts = LeaderParts & { readonly intents: UfsIntents };
@@ -57,15 +57,10 @@ export class StagedPersists {
     const breaker = this.#parts.breakerOf(ufsUri);
     if (this.#parts.intents.isTroubled(mountId) || breaker.isOpen())
       await breaker.requireResponse();
-    if (this.#held.size < HELD_MAX) return;
-    // The scheduler limits the objects that workers hold, until their first attempt fails.
-    const failingCount = this.#parts.intents
-      .failing()
-      .filter((one) => one.mountId === mountId).length;
     const inline = [...this.#held.values()].filter(
       (one) => one.mountId === mountId && one.staged.kind === "inline",
     );
-    if (Math.max(failingCount, inline.length) < HELD_MAX) return;
+    if (inline.length < HELD_MAX) return;
     throw new RockpoolError(
       "UNAVAILABLE",
       `The under store ${ufsUri} has yet to take ${HELD_MAX} earlier files`,

@@ -318,7 +318,7 @@ export class UfsIntents {
   }
 
   /** Intents that failed at least once, oldest first. */
-  failing(): readonly Readonly<Pick<Pending, "id" | "action" | "failure" | "mountId">>[] {
+  failing(): readonly Readonly<Pick<Pending, "id" | "action" | "failure">>[] {
     return [...this.#pending.values()].filter((one) => one.failure && one.state !== "ended");
   }
 
