@@ -4,6 +4,7 @@
  * bytes without it. Pure.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import { ROOT_PATH } from "../../../common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
@@ -11,6 +12,7 @@ import { planEdit } from "../../model/edits/next_layout.ts";
 import { asLastPatch, atLayout, withEdits } from "../../model/edits/revisions.ts";
 import type { FileInode } from "../../model/inode.ts";
 import { leaseOf } from "../../model/lease.ts";
+import { checkTraversal } from "../../model/permissions.ts";
 import { type ChangeContext, type CheckContext, invalid, type Outcome } from "../context.ts";
 import { completionOf } from "../create.ts";
 import { type EditPlan, needsNewId } from "../edit.ts";
@@ -21,8 +23,12 @@ type Amend = CommandOf<"amendFile">;
 
 /** An open file with the length and blocks that it would be published with. */
 export function writtenSoFar(context: CheckContext, { fileId }: Amend): FileInode {
-  const opened = leaseOf(context.view, fileId)?.path ?? ROOT_PATH;
-  const { lease, file, path } = checkLease(context, { fileId, path: opened });
+  const { view, principal } = context;
+  const opened = leaseOf(view, fileId)?.path;
+  // The error for a complete file tells its name.
+  if (opened === undefined)
+    checkTraversal(principal, view.walk(view.pathOf(view.currentId(fileId)) ?? ROOT_PATH));
+  const { lease, file, path } = checkLease(context, { fileId, path: opened ?? ROOT_PATH });
   if (lease.writeType === "through")
     throw invalid(`${path} is written through`, "Patch it afterwards");
   const { completion } = completionOf(context, file, { path, ufsLengthBytes: null }, null);
