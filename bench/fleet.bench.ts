@@ -4,15 +4,17 @@
  *
  * - `fan-out`: all hosts read one model at once, by each route and without a cache.
  * - `pooling`: they share shuffled epochs over 70 % and 150 % of their caches together.
+ * - `persist`: one host, and then four, write files of 512 KiB until the bucket has them.
  *
- * `--hosts=N` (8); `--only=PART` and `--routes=A,B` select, and then no result is stored.
+ * `--hosts=N` (8), `--rate=MB` (8). With `--only=PART` or `--routes=A,B`, no result is stored.
  * Needs root, FUSE, iproute2, nftables, Go, a JDK and Maven.
  * @module
  */
-import { spawnSync } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 import { mixBits } from "../src/common/placement.ts";
 import { keyLine } from "../src/s3/auth/keys.ts";
@@ -26,7 +28,7 @@ import { type LinkedHost, Links, receivedBytes } from "./fleet/links.ts";
 import { serveReads } from "./fleet/reader.ts";
 import { numberFlag, printTable, saveResults, textFlag } from "./harness.ts";
 
-const RATE = 8e6;
+const RATE = numberFlag("rate", 8) * 1e6;
 const MODEL_BYTES = 64 * MiB;
 const POOLED_CACHE_BYTES = 16 * MiB;
 const ROUTES = ["no cache", "mount", "S3 API", "library", "Java"];
@@ -146,6 +148,29 @@ async function pooling(running: Running, percent: number): Promise<Row[]> {
   return rows;
 }
 
+async function persisting(running: Running): Promise<Row[]> {
+  const points = await Promise.all(running.hosts.map((host) => placeOf("mount", host, running)));
+  const script = 'mkdir "$0"; cd "$0"; head -c "$1" /dev/zero | split -b 512K; sync ./*';
+  const rateOf = async (hostCount: number, bytes: number) => {
+    const begunMs = performance.now();
+    const write = (point: string) =>
+      promisify(execFile)("sh", [
+        "-ec",
+        script,
+        join(point, randomBytes(4).toString("hex")),
+        `${bytes}`,
+      ]);
+    await Promise.all(points.slice(0, hostCount).map(write));
+    return (hostCount * bytes) / (performance.now() - begunMs) / 1000;
+  };
+  await rateOf(points.length, 4 * MiB); // warms up
+  const [one, all] = [await rateOf(1, 8 * RATE), await rateOf(points.length, 8 * RATE)];
+  return [
+    ["1", one, 1],
+    [`${points.length}`, all, all / one],
+  ];
+}
+
 async function runAll(defer: Site["defer"]): Promise<void> {
   const links = new Links(4 * RATE);
   defer(() => links.close());
@@ -161,7 +186,14 @@ async function runAll(defer: Site["defer"]): Promise<void> {
   for (const percent of isSelected("only", "pooling") ? [70, 150] : [])
     rows.push(...(await withFleet(bed, POOLED_CACHE_BYTES, (one) => pooling(one, percent))));
   const head = ["read", "seconds", "from the bucket", "network ÷ read"];
-  printTable(head, rows);
+  if (rows.length > 0) printTable(head, rows);
+  if (isSelected("only", "persist")) {
+    const four = { ...bed, hosts: hosts.slice(0, 4) };
+    printTable(
+      ["writing hosts", "MB/s", "÷ one host"],
+      await withFleet(four, 1024 * MiB, persisting),
+    );
+  }
   if (textFlag("only", "") + textFlag("routes", "") === "") saveResults("fleet", { head, rows });
 }
 
