@@ -201,7 +201,7 @@ describe("Rockpool's Hadoop class and S3A", { skip: !canRunS3a() }, () => {
       /FileAlreadyExistsException/,
     );
     assert.equal(await hadoop.run("read", "data/rejected/f"), "data/rejected/f");
-    assert.equal(await hadoop.run("read", "data/rejected/_temporary/f"), "rows");
+    assert.equal((await bucket.head("data/rejected/f")).ContentLength, "data/rejected/f".length);
     await hadoop.run("delete", "data/rejected");
   });
 

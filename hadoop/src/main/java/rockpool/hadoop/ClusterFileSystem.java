@@ -147,6 +147,13 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
     }
   }
 
+  /** The ids of a tree's closed files, by the part of their path below it. */
+  Map<String, Long> fileIds(Path top) throws IOException {
+    return knownTree(top).stream()
+        .filter(status -> !status.isFolder() && status.isCompleted())
+        .collect(Collectors.toMap(status -> status.getPath().substring(top.toUri().getPath().length()), URIStatus::getFileId));
+  }
+
   /** Also fails for files that are being written. */
   void requirePersisted(Path top) throws IOException {
     for (URIStatus status : knownTree(top)) {

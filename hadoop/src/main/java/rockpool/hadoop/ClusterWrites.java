@@ -12,6 +12,8 @@ import alluxio.security.authorization.Mode;
 import java.io.FileNotFoundException;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.util.Collections;
+import java.util.Map;
 import java.util.regex.Pattern;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.FileAlreadyExistsException;
@@ -145,24 +147,34 @@ final class ClusterWrites {
   boolean rename(Mounts mounts, Path source, Path target) throws IOException {
     Path from = mounts.resolve(source);
     Path to = mounts.resolve(target);
+    boolean leavesStaging = cluster.writesThrough() && isStaging(source) && !isStaged(target, to);
+    Map<String, Long> staged = leavesStaging && stages ? cluster.fileIds(from) : Collections.emptyMap();
     Path moved = Call.translated(() -> isS3a ? renameAsS3a(from, to, target) : renameAsHdfs(from, to));
-    if (moved != null && cluster.writesThrough() && isStaging(source) && !isStaged(target, to)) {
-      persistRenamed(from, moved);
+    if (moved != null && leavesStaging) {
+      persistRenamed(moved, staged);
     }
     return moved != null;
   }
 
-  /** A file that the store rejects returns to staging. It would otherwise hide another writer's file of that name. */
-  private void persistRenamed(Path from, Path to) throws IOException {
+  private void persistRenamed(Path top, Map<String, Long> staged) throws IOException {
     try {
-      cluster.persist(to);
+      cluster.persist(top);
     } catch (IOException failure) {
-      if (failure instanceof UnavailableException || !cluster.getFileStatus(to).isFile()) {
-        throw failure;
+      if (!(failure instanceof UnavailableException)) {
+        requireSameFiles(top, staged);
       }
-      cluster.move(to, from, EXCLUSIVE);
-      cluster.sync(to);
-      throw cluster.find(to) == null ? failure : new FileAlreadyExistsException(failure.getMessage());
+      throw failure;
+    }
+    requireSameFiles(top, staged);
+  }
+
+  /** After a name conflict, the masters can move a file aside. Its path then shows the other writer's, as persisted. */
+  private void requireSameFiles(Path top, Map<String, Long> staged) throws IOException {
+    Map<String, Long> found = cluster.fileIds(top);
+    for (Map.Entry<String, Long> file : staged.entrySet()) {
+      if (!file.getValue().equals(found.get(file.getKey()))) {
+        throw new FileAlreadyExistsException("Another writer has taken " + top + file.getKey() + ". See: rockpool fsadmin report changes");
+      }
     }
   }
 
