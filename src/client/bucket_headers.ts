@@ -17,6 +17,8 @@ const { GetHeaders, SetTags } = StoredHeaders.methods;
 const CALL_MS = 60_000;
 const WORKERS_MAX = 2;
 
+type NamedFile = { readonly blockId: bigint; readonly file?: StoredFileInit | undefined };
+
 /** Both calls throw RockpoolError UNIMPLEMENTED for other stores, and with workers of 0.4.0. */
 export class BucketHeaders {
   readonly #context: ClientContext;
@@ -27,31 +29,31 @@ export class BucketHeaders {
 
   /** @param how `isExact`: asks the bucket now, also for `x-amz-tagging` */
   async get(status: FileStatus, how: { readonly isExact: boolean }): Promise<ObjectHeaders> {
-    return (await this.#call(GetHeaders, { file: this.#fileOf(status), ...how })).headers;
+    return (await this.#call(GetHeaders, { ...this.#fileOf(status), ...how })).headers;
   }
 
   /** Does nothing if the bucket refuses tags, or has another version. */
   async setTags(status: FileStatus, tags: ReadonlyMap<string, string>): Promise<void> {
-    await this.#call(SetTags, { file: this.#fileOf(status), tags });
+    await this.#call(SetTags, { ...this.#fileOf(status), tags });
   }
 
-  #fileOf(status: FileStatus): StoredFileInit {
+  #fileOf(status: FileStatus): NamedFile {
     const { id, ufsPath, mountId, lengthBytes, modifiedMs, isPersisted, ufsFingerprint } = status;
     const blockId = blockIdOf(containerIdOf(id as InodeId), 0); // an id of the masters
     const block = { id: blockId, blockLengthBytes: lengthBytes };
     const granted = status.grant && ufsOptions(status, block, "CACHE", this.#context.user);
     const fingerprint = isPersisted ? ufsFingerprint : "";
-    return { blockId, ufs: granted ?? { ufsPath, mountId }, fingerprint, modifiedMs };
+    return { blockId, file: { ufs: granted ?? { ufsPath, mountId }, fingerprint, modifiedMs } };
   }
 
-  async #call<Q, S, QInit extends { readonly file: StoredFileInit }, SInit>(
+  async #call<Q, S, QInit extends NamedFile, SInit>(
     method: MethodShape<Q, S, QInit, SInit>,
     request: QInit,
   ): Promise<S> {
     const { workers, liveness, workerPort } = this.#context;
     const live = liveness.responsive((await workers.list(null)).filter(({ isLive }) => isLive));
     let failure = new RockpoolError("UNAVAILABLE", "No worker can ask the bucket", "Start one");
-    for (const { address } of byOwnership(request.file.blockId, live).slice(0, WORKERS_MAX))
+    for (const { address } of byOwnership(request.blockId, live).slice(0, WORKERS_MAX))
       try {
         return await liveness.unlessSilent(
           address,

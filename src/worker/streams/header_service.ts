@@ -4,7 +4,7 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring, RockpoolError } from "../../common/errors.ts";
-import { type StoredFile, StoredHeaders } from "../../proto/gen/rockpool_internal.ts";
+import { type GetHeadersRequest, StoredHeaders } from "../../proto/gen/rockpool_internal.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import type { World } from "../../world/ports.ts";
 import { orTimeout } from "../../world/waiting.ts";
@@ -25,19 +25,25 @@ type Deps = Pick<World, "clock" | "timers"> & {
 export function storedHeadersTable({ access, mounts, clock, timers }: Deps): ServiceTable {
   const failedMs = new BoundedMap<bigint | undefined, number>(MOUNTS_MAX);
 
-  const locate = async (file: StoredFile, context: CallContext, intent: "read" | "write") => {
-    const place = await access.read(context, requiredBlockId(file.blockId), file.ufs);
+  const locate = async (
+    { blockId, file }: Pick<GetHeadersRequest, "blockId" | "file">,
+    context: CallContext,
+    intent: "read" | "write",
+  ) => {
+    const place = await access.read(context, requiredBlockId(blockId), file?.ufs ?? null);
+    if (file === undefined)
+      throw new RockpoolError("INVALID_ARGUMENT", "The request names no file");
     const { ufs, path } = await mounts.locate(place?.mountId, place?.ufsPath, intent);
     const store = ufs.capabilities.headers;
     if (store === undefined) throw new RockpoolError("UNIMPLEMENTED", `${path} has no headers`);
     return { store, version: { path, fingerprint: file.fingerprint, modifiedMs: file.modifiedMs } };
   };
 
-  const get = unary(StoredHeaders.methods.GetHeaders, async ({ file, isExact }, context) => {
-    const { store, version } = await locate(file, context, "read");
-    const known = isExact ? await store.fetch(version, true) : store.known(version);
+  const get = unary(StoredHeaders.methods.GetHeaders, async (request, context) => {
+    const { store, version } = await locate(request, context, "read");
+    const known = request.isExact ? await store.fetch(version, true) : store.known(version);
     if (known !== undefined) return { headers: known };
-    const { mountId } = file.ufs;
+    const mountId = request.file?.ufs.mountId;
     if (clock.monotonicMs() >= (failedMs.get(mountId) ?? -Infinity) + PAUSE_MS) {
       const fetched = store.fetch(version, false).catch(ignoring("UNAVAILABLE"));
       const headers = await orTimeout(timers, WAIT_MS, fetched);
@@ -47,10 +53,10 @@ export function storedHeadersTable({ access, mounts, clock, timers }: Deps): Ser
     throw new RockpoolError("UNAVAILABLE", `The store of ${version.path} does not answer`);
   });
 
-  const set = unary(StoredHeaders.methods.SetTags, async ({ file, tags }, context) => {
-    await access.write(context, requiredBlockId(file.blockId), true);
-    const { store, version } = await locate(file, context, "write");
-    await store.setTags(version, tags);
+  const set = unary(StoredHeaders.methods.SetTags, async (request, context) => {
+    await access.write(context, requiredBlockId(request.blockId), true);
+    const { store, version } = await locate(request, context, "write");
+    await store.setTags(version, request.tags);
     return {};
   });
 
