@@ -216,7 +216,7 @@ public class CachedFileSystem extends FileSystem {
       router.sync(mounts, location); // for the caller's retry
       throw taken;
     }
-    return new FSDataOutputStream(new CommittingOutputStream(out, () -> router.thenSync(mounts, () -> {
+    return new FSDataOutputStream(new DriverOutputStream(out, () -> router.thenSync(mounts, () -> {
       out.close();
       return null;
     }, location)), null, out.getPos());
@@ -287,6 +287,9 @@ public class CachedFileSystem extends FileSystem {
       return mounts.isMountPoint(path) ? empty(location, path, isRecursive) : writes.delete(path, isRecursive);
     }
     mounts.requireWritable(location);
+    if (path != null) {
+      router.prepare(mounts, location);
+    }
     return router.thenSync(mounts, () -> driver().delete(location, isRecursive), location);
   }
 
@@ -322,7 +325,7 @@ public class CachedFileSystem extends FileSystem {
     for (Path tree : mounts.treesShowing(source)) {
       cluster.requirePersisted(tree);
     }
-    if (ClusterWrites.isStaging(target)) {
+    if (needsDriver || ClusterWrites.isStaging(target)) {
       router.prepare(mounts, target);
     }
     return router.thenSync(mounts, () -> driver().rename(source, target), source, target);

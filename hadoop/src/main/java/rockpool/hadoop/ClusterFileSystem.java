@@ -35,6 +35,7 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
   /** Sets Rockpool's field awaits_persist, which Alluxio's classes pass on without knowing it. */
   private static final GetStatusPOptions AWAITS_PERSIST = GetStatusPOptions.newBuilder()
       .setUnknownFields(UnknownFieldSet.newBuilder().addField(1000, UnknownFieldSet.Field.newBuilder().addVarint(1).build()).build())
+      .setLoadMetadataType(LoadMetadataPType.NEVER)
       .setCommonOptions(syncInterval(-1))
       .build();
 

@@ -5,7 +5,7 @@ import java.io.OutputStream;
 import org.apache.hadoop.fs.FSExceptionMessages;
 
 /** A stream whose close is another action, which runs once. It throws Hadoop's exceptions. */
-final class CommittingOutputStream extends OutputStream {
+class CommittingOutputStream extends OutputStream {
   private final OutputStream out;
   private final Call<?> commit;
   private boolean isClosed;

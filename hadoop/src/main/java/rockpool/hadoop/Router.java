@@ -1,5 +1,6 @@
 package rockpool.hadoop;
 
+import alluxio.exception.status.InvalidArgumentException;
 import java.io.Closeable;
 import java.io.FileNotFoundException;
 import java.io.IOException;
@@ -123,9 +124,38 @@ final class Router implements Closeable {
   void sync(Mounts mounts, Path... locations) throws IOException {
     for (Path location : locations) {
       for (Path tree : treesShowing(mounts, location)) {
-        cluster.sync(tree);
+        if (scope == DriverSettings.Scope.ALL) {
+          syncOrWarn(tree);
+        } else {
+          cluster.sync(tree); // the job reads its own changes from the cluster
+        }
       }
     }
+  }
+
+  /** A stored commit must not fail: the job's retry would duplicate its rows. */
+  void syncCommitted(Mounts mounts, Path output) {
+    treesShowing(mounts, output).forEach(this::syncOrWarn);
+  }
+
+  private void syncOrWarn(Path tree) {
+    try {
+      try {
+        cluster.sync(tree);
+      } catch (IOException failure) {
+        if (scope != DriverSettings.Scope.ALL || tree.isRoot() || !isInvalidArgument(failure)) {
+          throw failure;
+        }
+        // Without its key, S3 lists an SSE-C object, but refuses a HEAD.
+        cluster.syncChildren(tree.getParent());
+      }
+    } catch (IOException failure) {
+      LOG.warn("The cluster may not show the changes of {}: {}. Run: rockpool fs loadMetadata -R -F {}", tree, failure.toString(), tree);
+    }
+  }
+
+  private static boolean isInvalidArgument(Throwable failure) {
+    return failure != null && (failure instanceof InvalidArgumentException || isInvalidArgument(failure.getCause()));
   }
 
   private List<Path> treesShowing(Mounts mounts, Path location) {

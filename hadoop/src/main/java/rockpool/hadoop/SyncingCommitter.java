@@ -42,7 +42,11 @@ final class SyncingCommitter extends PathOutputCommitter implements StreamCapabi
   public void commitJob(JobContext job) throws IOException {
     Mounts mounts = router.table.forChange(output);
     router.prepare(mounts, output);
-    router.thenSync(mounts, () -> run(job, () -> committer.commitJob(job)), output);
+    try {
+      run(job, () -> committer.commitJob(job));
+    } finally {
+      router.syncCommitted(mounts, output);
+    }
   }
 
   @Override

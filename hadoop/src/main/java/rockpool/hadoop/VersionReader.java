@@ -118,8 +118,9 @@ final class VersionReader implements Closeable {
     try {
       FileStatus stored = router.driver.get().getFileStatus(location);
       String etag = etagOf(stored);
-      boolean isSame = !etag.isEmpty() && etag.equals(file.getUfsFingerprint().replace("\"", ""));
-      if (stored.getLen() != file.getLength() || hasRead && !isSame) {
+      String expected = file.getUfsFingerprint().replace("\"", "");
+      boolean isAcceptable = etag.isEmpty() || expected.isEmpty() ? !hasRead : etag.equals(expected);
+      if (stored.getLen() != file.getLength() || !isAcceptable) {
         throw new IOException("the store may have another version than the one that is being read");
       }
       return opened;
