@@ -51,6 +51,12 @@ export class WorkerLiveness<Address> {
     return suspect.missedChecks >= MISSED_CHECKS_MAX;
   }
 
+  /** Bytes from a worker count like an answer, which a congested link may delay. */
+  noteHeard(address: Address): void {
+    const suspect = this.#suspects.size > 0 && this.#suspects.get(this.#keyOf(address));
+    if (suspect) suspect.missedChecks = 0;
+  }
+
   /** Like `check`, but sends nothing to a worker that is not suspected. */
   isSilent(address: Address): boolean {
     return (

@@ -76,6 +76,7 @@ export class Peers implements PeerPort {
       await this.#unlessSilent(source, async () => {
         for await (const bytes of this.chunks(source, request, call.signal)) {
           call.signal.throwIfAborted();
+          this.#liveness.noteHeard(source);
           take(bytes);
         }
       });
