@@ -401,7 +401,7 @@ async function open(
     }),
   );
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
-  server.addService(storedHeadersTable({ access, mounts, clock, timers }));
+  server.addService(storedHeadersTable({ access, storeFiles, mounts, clock, timers }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const takesHints = options.fetch.prefetchesFiles !== false;
   const report = async () => {

@@ -11,6 +11,7 @@ import { orTimeout } from "../../world/waiting.ts";
 import type { DataAccess } from "./data_access.ts";
 import { requiredBlockId } from "./local_block.ts";
 import type { Mounts } from "./mounts.ts";
+import type { StoreFiles } from "./store_files.ts";
 
 /** Reads of cached bytes wait so long for a store, and then leave it alone for a while. */
 const WAIT_MS = 3000;
@@ -20,9 +21,16 @@ const MOUNTS_MAX = 1024;
 type Deps = Pick<World, "clock" | "timers"> & {
   readonly access: DataAccess;
   readonly mounts: Mounts;
+  readonly storeFiles: Pick<StoreFiles, "placeOf">;
 };
 
-export function storedHeadersTable({ access, mounts, clock, timers }: Deps): ServiceTable {
+export function storedHeadersTable({
+  access,
+  mounts,
+  storeFiles,
+  clock,
+  timers,
+}: Deps): ServiceTable {
   const failedMs = new BoundedMap<bigint | undefined, number>(MOUNTS_MAX);
 
   const locate = async (
@@ -30,9 +38,12 @@ export function storedHeadersTable({ access, mounts, clock, timers }: Deps): Ser
     context: CallContext,
     intent: "read" | "write",
   ) => {
-    const place = await access.read(context, requiredBlockId(blockId), file?.ufs ?? null);
+    const id = requiredBlockId(blockId);
+    const readable = await access.read(context, id, file?.ufs ?? null);
     if (file === undefined)
       throw new RockpoolError("INVALID_ARGUMENT", "The request names no file");
+    // A consent to read may predate a rename, after which another object can have that path.
+    const place = intent === "write" ? await storeFiles.placeOf(id) : readable;
     const { ufs, path } = await mounts.locate(place?.mountId, place?.ufsPath, intent);
     const store = ufs.capabilities.headers;
     if (store === undefined) throw new RockpoolError("UNIMPLEMENTED", `${path} has no headers`);
