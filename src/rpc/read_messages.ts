@@ -20,8 +20,11 @@ export const readBlockCall = {
   ...ReadBlock,
   request: {
     ...ReadBlock.request,
-    encode: (request: ReadMessageInit) =>
-      Buffer.concat([ReadRequest.encode(request), ReadRequestExtra.encode(request), OURS]),
+    encode: (request: ReadMessageInit) => {
+      const parts = [ReadRequest.encode(request), OURS];
+      if (request.routing !== undefined) parts.push(ReadRequestExtra.encode(request));
+      return Buffer.concat(parts);
+    },
   },
 };
 

@@ -18,24 +18,24 @@ type Suspect = { missedChecks: number; checkedMs: number; isPinged: boolean };
 export class WorkerLiveness<Address> {
   readonly #keyOf: (address: Address) => string;
   readonly #ping: (address: Address) => Promise<void>;
-  readonly #nowMs: () => number;
+  readonly #missedChecksMax: number;
   /** Workers that were pinged and have not answered since. */
   readonly #suspects = new Map<string, Suspect>();
 
   constructor(
     keyOf: (address: Address) => string,
     ping: (address: Address) => Promise<void>,
-    nowMs = () => performance.now(),
+    missedChecksMax = MISSED_CHECKS_MAX,
   ) {
     this.#keyOf = keyOf;
     this.#ping = ping;
-    this.#nowMs = nowMs;
+    this.#missedChecksMax = missedChecksMax;
   }
 
   /** Pings a worker for which a stream waits. @returns whether it is silent */
   check(address: Address): boolean {
     const key = this.#keyOf(address);
-    const nowMs = this.#nowMs();
+    const nowMs = performance.now();
     const suspect = this.#suspects.get(key) ?? {
       missedChecks: -1,
       checkedMs: -Infinity,
@@ -48,7 +48,7 @@ export class WorkerLiveness<Address> {
       this.#suspects.set(key, suspect);
       if (!suspect.isPinged) void this.#probe(address, suspect);
     }
-    return suspect.missedChecks >= MISSED_CHECKS_MAX;
+    return suspect.missedChecks >= this.#missedChecksMax;
   }
 
   /** Bytes from a worker count like an answer, which a congested link may delay. */

@@ -426,7 +426,8 @@ export class BlockReader {
       { id, holders: locations.map((location) => location.address) },
       { workers: all, here, isInUfs, random },
     );
-    const isRouted = isInUfs && !isRefresh && this.#lastFailure === null;
+    const needsNoPeer = all.length === 1 && locations.length > 0;
+    const isRouted = isInUfs && !needsNoPeer && !isRefresh && this.#lastFailure === null;
     return isRouted && this.#readType !== "NO_CACHE"
       ? this.#routed(sources, all, locations)
       : sources;

@@ -21,6 +21,7 @@ import { openKernels } from "../../kernels/load.ts";
 import { arenaBytesOf } from "../../kernels/slot_pool.ts";
 import type { RpcServerEvent } from "../../rpc/call_runner.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
+import { loadSdk } from "../../ufs/s3/s3_loading.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import {
   TEMPORARIES_FOLDER,
@@ -259,8 +260,10 @@ class WorkerDaemon implements Daemon {
   }
 
   async start() {
-    const { telemetry } = this.#context;
+    const { configuration, telemetry } = this.#context;
     await this.#prepare();
+    // Loaded by the first read, it could make this worker miss the pings of its peers.
+    if (/^s3a?:/.test(configuration.get(MasterKeys.rootUfs))) await loadSdk();
     const existing = this.#folders().filter(isWritable);
     const usable = await this.#makeFolders();
     // A disk that fails or is not mounted must not keep the worker from starting.

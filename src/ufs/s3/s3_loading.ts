@@ -54,9 +54,14 @@ const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
 /** Headers of an object, or of a store itself. No store sends all of them. */
 const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
-export async function load(options: S3Options): Promise<Loaded> {
+/** The first call blocks the event loop for some tenths of a second. */
+export async function loadSdk(): Promise<typeof s3> {
   hideNodeWarning();
-  const { s3: sdk } = await import("./s3_sdk.ts");
+  return (await import("./s3_sdk.ts")).s3;
+}
+
+export async function load(options: S3Options): Promise<Loaded> {
+  const sdk = await loadSdk();
   const { dialect = null } = options;
   const endpoint = options.endpoint ?? (await (await setup()).overlookedEndpoint());
   const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;

@@ -23,6 +23,8 @@ const KEEPALIVE = {
   blocks: { timeMs: 10_000, timeoutMs: 20_000 },
   control: { timeMs: 5000, timeoutMs: 5000 },
 };
+/** More than for a client, which keeps its stream open: here a mistake costs a second fetch. */
+const MISSED_CHECKS_MAX = 6;
 const WINDOW_BYTES = 4 * SLOT_BYTES;
 
 const keyOf = ({ host, port }: BlockAddress) => `${host}:${port}`;
@@ -32,8 +34,10 @@ export class Peers implements PeerPort {
   readonly #timers: Timers;
   /** Connections by address, idle and busy; the first was used longest ago. */
   readonly #channels = new Map<string, { readonly channel: RpcChannel; users: number }>();
-  readonly #liveness = new WorkerLiveness(keyOf, async (peer) =>
-    this.#channelTo(peer, "control").channel.ping(),
+  readonly #liveness = new WorkerLiveness(
+    keyOf,
+    async (peer) => this.#channelTo(peer, "control").channel.ping(),
+    MISSED_CHECKS_MAX,
   );
   #isClosed = false;
 
