@@ -55,13 +55,13 @@ const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
 const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
 /** The first call blocks the event loop for some tenths of a second. */
-export async function loadSdk(): Promise<typeof s3> {
+export function loadSdk(): Promise<{ readonly s3: typeof s3 }> {
   hideNodeWarning();
-  return (await import("./s3_sdk.ts")).s3;
+  return import("./s3_sdk.ts");
 }
 
 export async function load(options: S3Options): Promise<Loaded> {
-  const sdk = await loadSdk();
+  const { s3: sdk } = await loadSdk();
   const { dialect = null } = options;
   const endpoint = options.endpoint ?? (await (await setup()).overlookedEndpoint());
   const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
