@@ -160,7 +160,7 @@ export class MountedFiles {
     );
     this.#directories = new Directories(view, recorder);
     this.#tree = new Tree(view, this.#files, this.#directories, external);
-    this.#xattrs = new Xattrs(view);
+    this.#xattrs = new Xattrs(view, (node) => this.#files.sendDeferred(node));
     this.#space = new Space(cluster, parts.root.path);
     this.#identities = new Identities(accounts, parts.squashesUsers ? parts.ownUser : null);
     this.#onEvent = onEvent;

@@ -24,22 +24,29 @@ export type Derivation = {
   readonly signal: Signal;
 };
 
-/** Writes a block on as many workers as wanted and possible. @throws when none has taken it */
-export async function deriveBlock(edit: Derivation, block: PlannedBlock): Promise<void> {
+/**
+ * Writes a block on as many workers as wanted and possible.
+ * @returns one of them
+ * @throws when none has taken it
+ */
+export async function deriveBlock(
+  edit: Derivation,
+  block: PlannedBlock,
+): Promise<WorkerNetAddress> {
   const { context, file, replicaCount, signal } = edit;
   const candidates = await candidatesFor(edit, block);
   const failures: unknown[] = [];
-  let count = 0;
+  const holders: WorkerNetAddress[] = [];
   // Leaving a silent worker is pointless if others would have to get the base from it.
   const { blockId: baseId, locations = [] } = block.base ?? {};
   const isBaseElsewhere =
     baseId === undefined || locations.length > 1 || isBlockStored(baseId, file.storedRevision);
-  const mayLeave = () => count > 0 || (candidates.length > 0 && isBaseElsewhere);
+  const mayLeave = () => holders.length > 0 || (candidates.length > 0 && isBaseElsewhere);
   const writeReplica = async () => {
     for (let worker = candidates.shift(); worker !== undefined; worker = candidates.shift())
       try {
         await deriveOn(worker, edit, block, mayLeave);
-        count += 1;
+        holders.push(worker);
         return;
       } catch (error) {
         failures.push(error);
@@ -49,12 +56,14 @@ export async function deriveBlock(edit: Derivation, block: PlannedBlock): Promis
   };
   await Promise.all(Array.from({ length: replicaCount }, writeReplica));
   throwIfAborted(signal);
-  if (count === 0)
+  const [holder] = holders;
+  if (holder === undefined)
     throw (
       failures[0] ??
       new RockpoolError("UNAVAILABLE", `No worker can take a block of ${file.path}`, "Start one")
     );
-  if (count < replicaCount) warnOfFewerCopies(file.path, count, replicaCount);
+  if (holders.length < replicaCount) warnOfFewerCopies(file.path, holders.length, replicaCount);
+  return holder;
 }
 
 /** Responsive workers first, and among them those that have the base. */

@@ -7,6 +7,7 @@
  */
 import { backoffMs } from "../../common/backoff.ts";
 import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { orNull } from "../../common/or_null.ts";
 import { EDIT_LEASE_MS } from "../../common/revisions.ts";
 import { type BeginEditResponse, FileEdits } from "../../proto/gen/edits.ts";
@@ -17,6 +18,7 @@ import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts"
 import type { CallOptions } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { COPIES_MAX } from "../write/copied_write.ts";
+import type { WrittenBlocks } from "../write/written_blocks.ts";
 import { type Change, rangesOf } from "./change.ts";
 import { type Derivation, deriveBlock } from "./derived_blocks.ts";
 
@@ -169,9 +171,10 @@ function retryMsOf({ patience }: ClientContext, { status }: RockpoolError): numb
 
 /**
  * Writes the blocks of a patch that the publication of an open file commits.
+ * @param written gets them in place of their bases
  * @returns false when the masters cannot do that
  */
-export async function amend(edit: Derivation): Promise<boolean> {
+export async function amend(edit: Derivation, written: WrittenBlocks): Promise<boolean> {
   const { context, file, change, signal } = edit;
   const request = { ...change, fileId: file.id, ranges: rangesOf(change, file.blockSizeBytes) };
   let failingSinceMs: number | undefined;
@@ -182,7 +185,10 @@ export async function amend(edit: Derivation): Promise<boolean> {
     });
     if (grant === undefined) return false;
     try {
-      for (const block of grant.blocks) await deriveBlock(edit, block);
+      const holders = new Map<bigint, WorkerNetAddress>();
+      for (const block of grant.blocks) holders.set(block.id, await deriveBlock(edit, block));
+      written.remove(new Set(grant.blocks.flatMap(({ base }) => base?.blockId ?? [])));
+      for (const [id, holder] of holders) written.add(id, holder);
       return true;
     } catch (error) {
       failingSinceMs ??= performance.now();

@@ -236,7 +236,7 @@ export class FileWriter {
     await this.sendRest();
     await this.#commitBlock(); // the masters need the length of the last block now
     await this.seal();
-    return amend({
+    const derivation = {
       context: this.#context,
       file: this.#file,
       change,
@@ -244,7 +244,10 @@ export class FileWriter {
       replicaCount: this.#copyCount,
       mayOverflow: this.#mayOverflow,
       signal: this.#cancelled.signal,
-    });
+    };
+    if (!(await amend(derivation, this.#written))) return false;
+    await this.requireBlocks(); // a worker may have died during a long amendment
+    return true;
   }
 
   /** Completes a sealed file. Can be repeated after a rejection. */

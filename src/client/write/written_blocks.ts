@@ -21,7 +21,7 @@ const ASKED_MAX = 100;
 const AGAIN_MS = 200;
 
 type Context = Pick<ClientContext, "master" | "workerPort" | "liveness" | "patience" | "onRetry">;
-type Holder = { readonly address: WorkerNetAddress; readonly blockIds: bigint[] };
+type Holder = { readonly address: WorkerNetAddress; blockIds: bigint[] };
 
 export class WrittenBlocks {
   readonly #context: Context;
@@ -36,6 +36,11 @@ export class WrittenBlocks {
     const holder = this.#holders.get(key) ?? { address, blockIds: [] };
     this.#holders.set(key, holder);
     holder.blockIds.push(blockId);
+  }
+
+  remove(blockIds: ReadonlySet<bigint>): void {
+    for (const holder of this.#holders.values())
+      holder.blockIds = holder.blockIds.filter((id) => !blockIds.has(id));
   }
 
   /**

@@ -158,9 +158,13 @@ export class Draft {
   }
 
   /** @param replaced the only version that may be replaced */
-  #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
+  async #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
     const [node, sessionId] = [this.#node, this.#fence];
-    if (upload.isNamed) return upload.publish({ sessionId }, { attributes: this.attributes });
+    if (upload.isNamed) {
+      const status = await upload.publish({ sessionId }, { attributes: this.attributes });
+      if (upload.isReplaced) this.attributes = undefined; // they are not for the next version
+      return status;
+    }
     return this.#view.address.byIdentity(this.author, node, (_, path) => {
       const condition =
         replaced === undefined

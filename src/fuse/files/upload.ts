@@ -18,6 +18,8 @@ export class Upload {
   /** True for the first version of a new file, which has its name from the start. */
   readonly isNamed: boolean;
   lengthBytes = 0;
+  /** Others have replaced the version before its publication was answered. */
+  isReplaced = false;
   readonly #out: FileOutStream;
   #piece: Buffer | null = null;
   #spare: Buffer | null = null;
@@ -109,7 +111,7 @@ export class Upload {
     await this.#sending;
     const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
-    // Without an answer, others have replaced it already.
+    this.isReplaced = published === null;
     return published ?? { ...status, isCompleted: true, lengthBytes };
   }
 

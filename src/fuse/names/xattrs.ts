@@ -32,9 +32,12 @@ function refuseResent({ unique }: Actor): void {
 
 export class Xattrs {
   readonly #view: View;
+  readonly #sendDeferred: (node: Node) => Promise<void>;
 
-  constructor(view: View) {
+  /** @param sendDeferred gives the masters the mode and owner against which they check a change */
+  constructor(view: View, sendDeferred: (node: Node) => Promise<void>) {
     this.#view = view;
+    this.#sendDeferred = sendDeferred;
   }
 
   async #all(actor: Actor, node: Node): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -85,6 +88,7 @@ export class Xattrs {
   }
 
   async #change(actor: Actor, node: Node, change: Attributes): Promise<void> {
+    await this.#sendDeferred(node);
     await this.#view.address.byEither(actor, node, (files, path) =>
       files.setAttribute(path, change),
     );

@@ -24,7 +24,13 @@ import { keepRefused, REFUSED_MAX } from "./commit.ts";
 
 type Yield = CommandOf<"yieldName">;
 
-export type Conflict = { readonly nodeId: InodeId; readonly path: Path; readonly message: string };
+export type Conflict = {
+  readonly nodeId: InodeId;
+  readonly path: Path;
+  /** The name that the external file has kept. */
+  readonly formerName: string;
+  readonly message: string;
+};
 
 /** Query engines skip names that begin with a dot. */
 export function conflictPathOf(path: Path, fileId: InodeId): Path {
@@ -44,11 +50,12 @@ export function* openConflicts(view: NamespaceView): Generator<Conflict> {
   if (view.state().refusedIntentCount === 0) return;
   for (const { row } of view.allIntents()) {
     if (row.refusal === null || row.action.kind !== "commitFile") continue;
-    const nodeId = row.action.fileId;
+    const { fileId: nodeId, ufsPath } = row.action;
     const file = inodeOfNode(view, nodeId);
     const name = file && conflictNameOf(view, file);
     const path = name && view.pathOf(name.id);
-    if (path) yield { nodeId, path, message: row.refusal };
+    const formerName = ufsPath.slice(ufsPath.lastIndexOf("/") + 1);
+    if (path) yield { nodeId, path, formerName, message: row.refusal };
   }
 }
 

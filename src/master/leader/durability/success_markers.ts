@@ -57,7 +57,7 @@ export class SuccessMarkers {
     const failed = await this.#persist(call, path, await this.#pendingBeside(path));
     if (failed !== null) throw this.#errorOf(path, failed);
     for (const conflict of openConflicts(this.#parts.state.view))
-      if (this.#isOutput(path, conflict.path))
+      if (!this.#names.includes(conflict.formerName) && this.#isOutput(path, conflict.path))
         throw conflictError(`Cannot write ${path}`, conflict);
   }
 

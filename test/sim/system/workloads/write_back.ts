@@ -67,8 +67,10 @@ export class WriteBack implements Workload {
     this.#kernel = await cluster.mount();
   }
 
-  finish(): Promise<void> {
-    return eventually(
+  async finish(): Promise<void> {
+    await this.#conflictOfMarker();
+    await this.#xattrAfterChmod();
+    await eventually(
       "no file is stuck",
       async () => (await this.#files.admin.unfinishedInStores()).files.length === 0,
     );
@@ -162,6 +164,39 @@ export class WriteBack implements Workload {
     );
     await this.#library.rename(conflictPath, path);
     assert.deepEqual([await succeed(), this.#stored(path)], ["ok", ours]);
+  }
+
+  async #conflictOfMarker(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const [top, ours] = [this.#newPath(), dice.version([1])];
+    const marker = `${top}/job/_SUCCESS`;
+    await this.#files.writeFile(`${top}/job/part`, bytesOf(ours), { writeType: "THROUGH" });
+    const file = await this.#kernel.open(marker, WRITING);
+    await this.#kernel.write(file, bytesOf(ours), 0);
+    const { id } = await this.#files.getStatus(marker);
+    cluster.store.set(marker, dice.version([2]));
+    await this.#kernel.close(file);
+    const conflictPath = `${top}/job/._SUCCESS.conflict-${id}`;
+    await this.#untilStored(conflictPath, ours);
+    assert.equal(await outcomeOf(this.#files.writeFile(`${top}/_SUCCESS`, "")), "ok");
+    await this.#files.delete(conflictPath);
+  }
+
+  /** The masters check the change against the mode, so they must have it. */
+  async #xattrAfterChmod(): Promise<void> {
+    const [path, value] = [this.#newPath(), bytesOf(this.#context.dice.version([1]))];
+    const file = await this.#kernel.open(path, WRITING);
+    const { node } = file;
+    await this.#kernel.write(file, value, 0);
+    await this.#kernel.send(node, { kind: "setAttributes", handle: null, change: { mode: 0o755 } });
+    await this.#kernel.send(node, {
+      kind: "setXattr",
+      name: "user.a",
+      value: Buffer.of(1),
+      flags: 0,
+    });
+    assert.equal((await this.#files.getStatus(path)).mode, 0o755);
+    await this.#kernel.close(file);
   }
 
   async #renameDuringUpload(): Promise<void> {
