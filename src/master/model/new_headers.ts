@@ -35,7 +35,7 @@ export function newHeadersOf(file: Inode | null): NewHeaders | undefined {
 }
 
 export function newHeadersBy(
-  { xattr, revision }: Pick<FileInfo, "xattr" | "revision">,
+  { xattr = {}, revision }: Pick<FileInfo, "xattr" | "revision">,
   mayReplace = true,
 ): NewHeaders | undefined {
   const isChanged = revision > 0 || REWRITTEN in xattr;

@@ -66,7 +66,8 @@ export async function publish(
 ): Promise<string> {
   if (action.kind === "publish") return giveName(attempt, ofWriteThrough(attempt, action));
   if (action.tempUfsPath === null) return publishEmpty(attempt, action, journal);
-  return giveName(attempt, ofPersist(attempt, action, action.tempUfsPath));
+  const key = contentKeyOf(attempt.view, action.fileId);
+  return giveName(attempt, ofPersist(attempt, action, action.tempUfsPath, key));
 }
 
 function ofWriteThrough(attempt: Attempt, action: Publish): Publication {
@@ -101,7 +102,12 @@ function lostWriteThrough({ store }: Attempt, { staged, ufsPath, lengthBytes }: 
   );
 }
 
-function ofPersist({ view, stagedOf }: Attempt, action: Commit, tempUfsPath: string): Publication {
+function ofPersist(
+  { view, stagedOf }: Attempt,
+  action: Commit,
+  tempUfsPath: string,
+  key: string,
+): Publication {
   const { fileId, ufsPath } = action;
   const file = view.inode(fileId);
   const object = stagedOf?.(action) ?? null;
@@ -111,7 +117,7 @@ function ofPersist({ view, stagedOf }: Attempt, action: Commit, tempUfsPath: str
   return {
     ...action,
     replaces: file?.kind === "file" ? file.replaces : [],
-    key: contentKeyOf(view, fileId),
+    key,
     object,
     hiddenPaths: [tempUfsPath],
     ufsFingerprint: file?.ufsFingerprint ?? "",
@@ -211,7 +217,7 @@ async function publishEmpty(attempt: Attempt, action: Commit, journal: Journal):
   const { fileId, ufsPath, owner, group, mode } = action;
   const key = `${madeMs}-${fileId}`;
   const tempUfsPath = `${ufsParentOf(ufsPath)}/${TEMPORARY_PREFIX}empty.${key}`;
-  const publication = { ...ofPersist(attempt, action, tempUfsPath), key };
+  const publication = ofPersist(attempt, action, tempUfsPath, key);
   if (store.capabilities.objects !== undefined)
     return giveName(attempt, {
       ...publication,
