@@ -109,9 +109,11 @@ export class StoreReach {
     const workers = this.#parts.workers();
     const reaches = (worker: WorkerNetAddress) => this.#parts.control.reachesStore(worker, task);
     const own = workers.get(workerId);
-    const others = [...workers].filter(
-      ([id]) => id !== workerId && !this.#routes.get(keyOf(id, task))?.isCut,
-    );
+    // A worker that was cut off may be back, and may be the only other one.
+    const rankOf = (id: WorkerId) => (this.#routes.get(keyOf(id, task))?.isCut ? 1 : 0);
+    const others = [...workers]
+      .filter(([id]) => id !== workerId)
+      .sort(([a], [b]) => rankOf(a) - rankOf(b));
     if (own === undefined || others.length === 0 || (await reaches(own))) return false;
     const answers = await Promise.all(
       others.slice(0, WITNESSES_MAX).map(([, one]) => reaches(one)),
