@@ -47,7 +47,7 @@ type Publication = Pick<
 > & {
   readonly replaces: Versions;
   /** Marks the object, so that a later attempt recognizes it. Undefined: there is none. */
-  readonly key: string | undefined;
+  readonly keyOf: () => string | undefined;
   readonly object: Publishable | null;
   /** Where a hidden file may be, and the fingerprint that its worker has reported. */
   readonly hiddenPaths: readonly string[];
@@ -66,8 +66,8 @@ export async function publish(
 ): Promise<string> {
   if (action.kind === "publish") return giveName(attempt, ofWriteThrough(attempt, action));
   if (action.tempUfsPath === null) return publishEmpty(attempt, action, journal);
-  const key = contentKeyOf(attempt.view, action.fileId);
-  return giveName(attempt, ofPersist(attempt, action, action.tempUfsPath, key));
+  const keyOf = () => contentKeyOf(attempt.view, action.fileId);
+  return giveName(attempt, ofPersist(attempt, action, action.tempUfsPath, keyOf));
 }
 
 function ofWriteThrough(attempt: Attempt, action: Publish): Publication {
@@ -76,7 +76,7 @@ function ofWriteThrough(attempt: Attempt, action: Publish): Publication {
   return {
     ...action,
     replaces: target,
-    key: isFile ? undefined : parseStagingPath(stagingPaths[0] ?? "")?.key,
+    keyOf: () => (isFile ? undefined : parseStagingPath(stagingPaths[0] ?? "")?.key),
     object: staged.kind === "upload" ? staged : (attempt.stagedOf?.(action) ?? null),
     hiddenPaths: isFile ? stagingPaths : [],
     ufsFingerprint: isFile ? staged.fingerprint : "",
@@ -106,7 +106,7 @@ function ofPersist(
   { view, stagedOf }: Attempt,
   action: Commit,
   tempUfsPath: string,
-  key: string,
+  keyOf: () => string,
 ): Publication {
   const { fileId, ufsPath } = action;
   const file = view.inode(fileId);
@@ -117,7 +117,7 @@ function ofPersist(
   return {
     ...action,
     replaces: file?.kind === "file" ? file.replaces : [],
-    key,
+    keyOf,
     object,
     hiddenPaths: [tempUfsPath],
     ufsFingerprint: file?.ufsFingerprint ?? "",
@@ -140,10 +140,11 @@ async function giveName(attempt: Attempt, publication: Publication): Promise<str
 
 /** @returns the fingerprint; null when there is no such object */
 async function publishObject(attempt: Attempt, publication: Publication) {
-  const { fileId, object, key, ufsPath, replaces } = publication;
+  const { fileId, object, keyOf, ufsPath, replaces } = publication;
   const { objects } = attempt.store.capabilities;
-  if (objects === undefined || key === undefined || (object === null && !attempt.mayBeDone))
-    return null;
+  if (objects === undefined || (object === null && !attempt.mayBeDone)) return null;
+  const key = keyOf();
+  if (key === undefined) return null;
   const headers = newHeadersOf(attempt.view.inode(fileId));
   return objects.publish(object, pathWithinStore(ufsPath), {
     ...changeOf(attempt),
@@ -217,7 +218,7 @@ async function publishEmpty(attempt: Attempt, action: Commit, journal: Journal):
   const { fileId, ufsPath, owner, group, mode } = action;
   const key = `${madeMs}-${fileId}`;
   const tempUfsPath = `${ufsParentOf(ufsPath)}/${TEMPORARY_PREFIX}empty.${key}`;
-  const publication = ofPersist(attempt, action, tempUfsPath, key);
+  const publication = ofPersist(attempt, action, tempUfsPath, () => key);
   if (store.capabilities.objects !== undefined)
     return giveName(attempt, {
       ...publication,
