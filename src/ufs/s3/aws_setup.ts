@@ -66,7 +66,7 @@ export async function awsProfile() {
     endpoint: ofService ?? own["endpoint_url"] ?? null,
     addressingStyle: own["s3.addressing_style"] ?? "auto",
     caBundle: variable("AWS_CA_BUNDLE") ?? own["ca_bundle"] ?? null,
-    /** What becomes of keys in variables. */
+    /** Whether keys in environment variables sign the requests. */
     variables: !hasVariables ? "unset" : isPreferred ? "ignored" : "used",
   } as const;
 }

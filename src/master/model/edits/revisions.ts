@@ -127,7 +127,7 @@ export function heldBlockIdsOf(file: FileInode): BlockId[] {
   return [...new Set(heldVersionsOf(file).flatMap(blockIdsOf))];
 }
 
-/** Of an incomplete file, only the blocks of its amendment have a known length. */
+/** An incomplete file knows only the lengths of its amended blocks. */
 export function heldBlock(file: FileInode, id: BlockId): FoundBlock | null {
   for (const version of file.isCompleted || serialOf(id) > 0 ? heldVersionsOf(file) : []) {
     const index = blockIndexIn(version, id);
