@@ -163,8 +163,8 @@ test("every file of src/ keeps the layout and the purity rules", () => {
   assert.deepEqual(sources().flatMap(problems), []);
 });
 
-test("client, mount and the masters' logic have no import cycles", () => {
-  const checked = /^src\/(client|fuse|master\/(model|commands|leader|namespace))\//;
+test("client, mount, store drivers and the masters' logic have no import cycles", () => {
+  const checked = /^src\/(client|fuse|ufs\/\w+|master\/(model|commands|leader|namespace))\//;
   const imports = new Map<string, string[]>();
   for (const { path, lines } of sources().filter((source) => checked.test(source.path))) {
     const targets = lines.flatMap((line) => /from "(\.[^"]+)"/.exec(line)?.[1] ?? []);

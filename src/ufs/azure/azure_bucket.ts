@@ -23,20 +23,14 @@ import { RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
 import { forEachOf } from "../attempts.ts";
 import { formerEtagsOf, withEtag } from "../s3/former_etags.ts";
-import type {
-  ObjectBucket,
-  Original,
-  Removal,
-  Replaces,
-  S3Object,
-  S3Part,
-} from "../s3/s3_client.ts";
+import type { ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
 import { LEASED, rangeIgnored, S3Error, versionChanged } from "../s3/s3_errors.ts";
 import { exists, folderOf, IN_THE_WAY } from "../s3/s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "../s3/s3_listing.ts";
 import { removeOneVersion } from "../s3/s3_removal.ts";
 import { requireOriginal } from "../s3/s3_repeats.ts";
 import { type BucketTraits, TRAITS } from "../s3/s3_traits.ts";
+import type { Original, Replaces, S3Object } from "../s3/s3_types.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { type AzureAccount, AzureClient, type Retry } from "./azure_client.ts";

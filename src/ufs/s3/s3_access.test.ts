@@ -10,7 +10,8 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { after, beforeEach, type TestContext, test } from "node:test";
 import { proxyOfEnvironment } from "../http_proxy.ts";
-import { S3Bucket, type S3Options } from "./s3_client.ts";
+import { S3Bucket } from "./s3_client.ts";
+import type { S3Options } from "./s3_types.ts";
 
 const PEM = "test/fixtures/localhost.pem";
 const folder = mkdtempSync(join(tmpdir(), "aws-"));

@@ -7,7 +7,7 @@ import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import type { DefaultProviderInit } from "@aws-sdk/credential-provider-node";
 import type { CredentialProvider } from "./aws_setup.ts";
 import { s3Agents } from "./s3_agents.ts";
-import type { S3Options } from "./s3_client.ts";
+import type { S3Options } from "./s3_types.ts";
 
 const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;

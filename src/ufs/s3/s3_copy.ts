@@ -15,19 +15,12 @@ import { RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsPrefix } from "../under_file_system.ts";
 import { compareVersion } from "../version.ts";
-import {
-  isUnknownCall,
-  type ObjectBucket,
-  type Original,
-  type Replaces,
-  type S3Bucket,
-  type S3Object,
-  type S3Part,
-} from "./s3_client.ts";
+import { isUnknownCall, type ObjectBucket, type S3Bucket, type S3Part } from "./s3_client.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { ownEncryptionOf } from "./s3_encryption.ts";
 import { fileOf } from "./s3_known.ts";
 import { OriginalChanged, requireOriginal, requireVersion } from "./s3_repeats.ts";
+import type { Original, Replaces, S3Object } from "./s3_types.ts";
 
 /**
  * Size of the parts that the store copies. S3 allows 5 GiB; but most stores send nothing while they

@@ -22,7 +22,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { forEachOf } from "../attempts.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX, type UfsConfirming, type UfsMoving } from "../under_file_system.ts";
-import type { ObjectBucket, S3Object } from "./s3_client.ts";
+import type { ObjectBucket } from "./s3_client.ts";
 import type { S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "./s3_keys.ts";
@@ -31,6 +31,7 @@ import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { lacksMarkOf, MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
 import { OriginalChanged } from "./s3_repeats.ts";
+import type { S3Object } from "./s3_types.ts";
 import {
   anyVersionOf,
   LastVersions,

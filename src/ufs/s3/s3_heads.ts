@@ -2,11 +2,14 @@
  * Corrects answers to HEAD by a listing, for stores that tell of other things than stored objects.
  * @module
  */
-import type { ObjectBucket, S3Object } from "./s3_client.ts";
-import { S3Error } from "./s3_errors.ts";
-import type { ListedKey } from "./s3_listing.ts";
 
-type Lister = Pick<ObjectBucket, "list">;
+import { S3Error } from "./s3_errors.ts";
+import type { ListedKey, S3Page } from "./s3_listing.ts";
+import type { S3Object } from "./s3_types.ts";
+
+type Lister = {
+  list(prefix: string, options: { isFlat?: boolean; atOnce: number }): AsyncGenerator<S3Page>;
+};
 
 /**
  * S3 answers HEAD for a missing key with 403 unless the caller may list the bucket, and a policy

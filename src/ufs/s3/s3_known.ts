@@ -9,10 +9,11 @@
 import type { KnownDirectory } from "../known_tree.ts";
 import { isDisposable } from "../under_file_system.ts";
 import { type DeleteCondition, type FoundFile, mayDelete } from "../version.ts";
-import type { ObjectBucket, S3Object } from "./s3_client.ts";
+import type { ObjectBucket } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import type { S3Remover } from "./s3_remover.ts";
+import type { S3Object } from "./s3_types.ts";
 
 /** Listings do not tell the etags that an object had before it was moved. */
 export function fileOf(object: S3ListedObject & Partial<Pick<S3Object, "formerEtags">>): FoundFile {

@@ -10,7 +10,6 @@ import { RockpoolError } from "../../common/errors.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
-import type { S3Options } from "./s3_client.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
 import { LeanReads } from "./s3_lean_reads.ts";
@@ -18,6 +17,7 @@ import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
 import { widenListings } from "./s3_short_listings.ts";
 import { retryWhileThrottled } from "./s3_throttling.ts";
+import type { S3Options } from "./s3_types.ts";
 
 type Sdk = typeof s3;
 type Client = InstanceType<Sdk["S3Client"]>;

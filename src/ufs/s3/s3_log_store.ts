@@ -16,8 +16,9 @@ import { requireLogName } from "../log_name.ts";
 import type { LogStore } from "../log_store.ts";
 import { probeLogStore } from "../log_store_probe.ts";
 import { copyToFile, SequentialReader } from "../sequential_reader.ts";
-import { S3Bucket, type S3Options, type S3Part } from "./s3_client.ts";
+import { S3Bucket, type S3Part } from "./s3_client.ts";
 import { type Made, makeOnce } from "./s3_making.ts";
+import type { S3Options } from "./s3_types.ts";
 
 /** Size of the parts of a large object. S3 takes 10,000 parts, so a checkpoint may have 320 GB. */
 const PART_BYTES = 32 * 1024 * 1024;

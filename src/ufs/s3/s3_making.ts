@@ -13,9 +13,10 @@
 import { randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
-import type { ObjectBucket, Replaces } from "./s3_client.ts";
+import type { ObjectBucket } from "./s3_client.ts";
 import { isThrottling, S3Error } from "./s3_errors.ts";
 import { requireVersion } from "./s3_repeats.ts";
+import type { Replaces } from "./s3_types.ts";
 
 /** Even a bucket without retries needs some attempts to settle a lost answer. */
 const ATTEMPTS_MIN = 4;

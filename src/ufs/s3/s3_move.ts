@@ -8,12 +8,13 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsConfirming } from "../under_file_system.ts";
-import type { ObjectBucket, Replaces, S3Object } from "./s3_client.ts";
+import type { ObjectBucket } from "./s3_client.ts";
 import { readRange, type S3Copier } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
+import type { Replaces, S3Object } from "./s3_types.ts";
 
 /** How often a file may be replaced while it is moved, before the rename fails with UNAVAILABLE. */
 export const MOVES_MAX = 5;

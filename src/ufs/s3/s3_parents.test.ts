@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import type { S3Object } from "./s3_client.ts";
 import { S3Parents } from "./s3_parents.ts";
+import type { S3Object } from "./s3_types.ts";
 
 /** A bucket whose answers, and a clock whose time, the test sets. */
 function sceneOf(t: TestContext) {

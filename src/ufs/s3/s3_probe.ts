@@ -8,11 +8,12 @@
 import { isRockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
-import type { ObjectBucket, Replaces } from "./s3_client.ts";
+import type { ObjectBucket } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";
 import { newMaker } from "./s3_making.ts";
 import { despiteThrottling } from "./s3_throttling.ts";
 import type { BucketTraits, ConditionKind, Support } from "./s3_traits.ts";
+import type { Replaces } from "./s3_types.ts";
 
 const CONTENT = Uint8Array.of(0);
 const MAKER = "probe";

@@ -8,7 +8,7 @@
 import { isRockpoolError } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
-import type { ObjectBucket } from "./s3_client.ts";
+import type { ObjectHeads } from "./s3_types.ts";
 
 const ATTEMPTS_MAX = 4;
 const PAUSE_MIN_MS = 50;
@@ -20,7 +20,7 @@ const PAUSE_MIN_MS = 50;
  * @returns false when another version has taken the place of this one, and stays
  */
 export async function removeOneVersion(
-  bucket: Pick<ObjectBucket, "head">,
+  bucket: Pick<ObjectHeads, "head">,
   key: string,
   etag: string,
   remove: () => Promise<boolean>,

@@ -6,15 +6,15 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import type { Confirm } from "../under_file_system.ts";
-import type { ObjectBucket, Replaces } from "./s3_client.ts";
 import { S3Error, versionChanged } from "./s3_errors.ts";
+import type { ObjectHeads, Replaces } from "./s3_types.ts";
 
 /**
  * Fails as the store's condition would, with S3Error 412.
  * @param etag undefined: there must be no object
  */
 export async function requireVersion(
-  bucket: Pick<ObjectBucket, "head" | "uri">,
+  bucket: ObjectHeads,
   key: string,
   etag: string | undefined,
 ): Promise<void> {
@@ -26,7 +26,7 @@ export async function requireVersion(
  * It fails as the store's condition would, with S3Error 412.
  */
 export function confirmOfCopy(
-  bucket: Pick<ObjectBucket, "head" | "uri">,
+  bucket: ObjectHeads,
   to: string,
   replaces: Replaces,
   confirm: Confirm | undefined,
@@ -63,7 +63,7 @@ export function requireOriginal(place: string, wanted: string, found: string | u
  * @throws OriginalChanged
  */
 export async function copyOfVersion<T>(
-  bucket: Pick<ObjectBucket, "head" | "uri">,
+  bucket: ObjectHeads,
   { key, etag }: { readonly key: string; readonly etag: string },
   send: (condition: { readonly CopySourceIfMatch?: string }) => Promise<T>,
 ): Promise<T> {

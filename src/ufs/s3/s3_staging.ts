@@ -11,7 +11,7 @@ import { mustResend } from "../../common/staging.ts";
 import type { Publishable, PutOrder } from "../capabilities.ts";
 import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
-import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
+import { isUnknownCall, type ObjectBucket } from "./s3_client.ts";
 import type { S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
@@ -21,6 +21,7 @@ import { fileOf } from "./s3_known.ts";
 import { bare } from "./s3_listing.ts";
 import { ifAbsent } from "./s3_making.ts";
 import type { Support } from "./s3_traits.ts";
+import type { Replaces, S3Object } from "./s3_types.ts";
 
 /** Keeps a small object in memory, and passes a larger one to another writer. */
 export class InlineWriter implements UfsStagingWriter {

@@ -48,14 +48,7 @@ import {
   type UnderFileSystem,
 } from "../under_file_system.ts";
 import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version.ts";
-import {
-  isUnknownCall,
-  type ObjectBucket,
-  REMOVED_AT_ONCE_MAX,
-  S3Bucket,
-  type S3Object,
-  type S3Options,
-} from "./s3_client.ts";
+import { isUnknownCall, type ObjectBucket, REMOVED_AT_ONCE_MAX, S3Bucket } from "./s3_client.ts";
 import { S3Conditions } from "./s3_conditions.ts";
 import { S3Copier } from "./s3_copy.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
@@ -82,6 +75,7 @@ import { S3Remover } from "./s3_remover.ts";
 import { conditionFor, conditionIn, InlineWriter, Publication } from "./s3_staging.ts";
 import type { ConditionKind } from "./s3_traits.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
+import type { S3Object, S3Options } from "./s3_types.ts";
 import { type Finish, PART_BYTES, S3Writer } from "./s3_upload.ts";
 import type { Versions } from "./s3_versions.ts";
 import { UploadBudget } from "./upload_budget.ts";

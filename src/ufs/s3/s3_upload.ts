@@ -22,12 +22,13 @@ import {
   type UfsStatus,
   type UfsWriter,
 } from "../under_file_system.ts";
-import type { ObjectBucket, Original, S3Part } from "./s3_client.ts";
+import type { ObjectBucket, S3Part } from "./s3_client.ts";
 import { copyPrefix } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { withAcceptedHeaders } from "./s3_header_fields.ts";
 import { folderOf } from "./s3_keys.ts";
 import { ifAbsent, makeOnce, newMaker } from "./s3_making.ts";
+import type { Original } from "./s3_types.ts";
 import type { UploadBudget } from "./upload_budget.ts";
 
 /** Size of the first parts; S3's minimum is 5 MiB. */

@@ -7,9 +7,9 @@ import { S3Client } from "@aws-sdk/client-s3";
 import { SignatureV4 } from "@smithy/signature-v4";
 import { RockpoolError } from "../../common/errors.ts";
 import { accessConfig, hideNodeWarning } from "./s3_access.ts";
-import type { S3Options } from "./s3_client.ts";
 import { fieldAt } from "./s3_events.ts";
 import { DEFAULT_REGION } from "./s3_region.ts";
+import type { S3Options } from "./s3_types.ts";
 
 export type SqsMessage = { readonly body: string; readonly receipt: string };
 
