@@ -16,8 +16,7 @@ test("the oldest entries are forgotten, whatever was deleted, renewed or cleared
     assert.equal(known(900, 1000).length, 100);
     map.set(900, 0); // keeps its age
     map.delete(901);
-    map.delete(902);
-    map.set(902, 0); // begins anew
+    map.setNewest(902, 0);
     map.set(1000, 0);
     map.set(1001, 0);
     assert.equal(map.get(900), undefined);

@@ -31,6 +31,12 @@ export class BoundedMap<K, V> {
     if (oldest.done !== true) this.#rows.delete(oldest.value);
   }
 
+  /** The entry is then the last to be forgotten. */
+  setNewest(key: K, value: V): void {
+    this.delete(key);
+    this.set(key, value);
+  }
+
   delete(key: K): void {
     if (this.#rows.delete(key) && ++this.#deletedCount % this.#entriesMax === 0) this.#keys = null;
   }

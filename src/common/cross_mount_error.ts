@@ -4,7 +4,7 @@
  * It shares its status with names that a store refuses. The message is Alluxio's. Pure.
  * @module
  */
-import { hasReason, RockpoolError } from "./errors.ts";
+import { RockpoolError } from "./errors.ts";
 
 export function crossMount(from: string, to: string): RockpoolError {
   return new RockpoolError(
@@ -13,8 +13,4 @@ export function crossMount(from: string, to: string): RockpoolError {
     "Copy it, then remove the original",
     { reason: "CROSS_MOUNT" },
   );
-}
-
-export function isCrossMount(error: unknown): boolean {
-  return hasReason(error, "CROSS_MOUNT");
 }

@@ -281,28 +281,6 @@ export function withRuntime(
   return createConfiguration([{ source: "RUNTIME", assignments }, ...configuration.layers]);
 }
 
-/**
- * The same configuration with the masters' defaults: those of paths, innermost first, and those of
- * the cluster. Values that are set here override them. Values that cannot be parsed here are left
- * out with a warning, so that a newer master does not stop its clients.
- */
-export function withDefaults(
-  configuration: Configuration,
-  layers: readonly Layer[],
-): Configuration {
-  const isReadable = ({ name, value }: Assignment) => {
-    const spec = keyOf(name);
-    return spec === undefined || value.includes("${") || spec.type.parse(value.trim()) !== null;
-  };
-  const own = configuration.layers.filter(({ source }) => source !== "DEFAULT");
-  const defaults = configuration.layers.filter(({ source }) => source === "DEFAULT");
-  const readable = layers.map(({ source, assignments }) => ({
-    source,
-    assignments: assignments.filter(isReadable),
-  }));
-  return createConfiguration([...own, ...readable, ...defaults]);
-}
-
 /** Every key to which this key's text refers, directly or not. */
 function referencesOf(
   settings: ReadonlyMap<string, Setting>,

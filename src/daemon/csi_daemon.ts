@@ -3,7 +3,6 @@
  * @module
  */
 import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { UserClients } from "../client/user_clients.ts";
@@ -29,7 +28,7 @@ import { trustingAuthenticator } from "../rpc/sasl.ts";
 import { neededLogin } from "../shell/core/credentials.ts";
 import { definitionOf } from "../shell/hosts/fuse_commands.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
-import { mountedDirectory, userClients } from "./mount_daemon.ts";
+import { hostNameOf, mountedDirectory, userClients } from "./mount_daemon.ts";
 
 /** Programs wait this much longer when the next driver takes their mount over. */
 const RECONCILE_MS = 200;
@@ -127,7 +126,7 @@ class CsiDaemon implements Daemon {
     const { configuration, telemetry } = this.#context;
     const name = configuration.get(CsiKeys.driverName);
     const socket = configuration.get(CsiKeys.socketPath);
-    const nodeId = configuration.get(CommonKeys.localityNode) ?? hostname();
+    const nodeId = hostNameOf(configuration);
     const { files } = await this.#clients.hold(processUser(configuration));
     const onRefused = (reason: string) =>
       telemetry.logger.log("error", "csi", "registrationRefused", { reason });

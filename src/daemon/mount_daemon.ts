@@ -62,6 +62,9 @@ function loginFor(user: string, login: NeededLogin | null) {
   return { user: login.user, token, impersonate: user };
 }
 
+export const hostNameOf = (configuration: Configuration): string =>
+  configuration.get(CommonKeys.localityNode) ?? hostname();
+
 export function userClients(
   configuration: Configuration,
   login: NeededLogin | null,
@@ -80,7 +83,7 @@ export function userClients(
       instanceId,
       comparesWithStore: false, // the mount syncs such files itself
       localBlocks,
-      hostName: configuration.get(CommonKeys.localityNode) ?? hostname(),
+      hostName: hostNameOf(configuration),
       authentication: configuration.get(CommonKeys.authenticationType),
       // Programs cannot know the size of the cache.
       defaults: { mayOverflow: true, ...ownDefaults(configuration) },
@@ -149,7 +152,7 @@ class MountDaemon implements Daemon {
     this.#login = neededLogin(configuration);
     const state = process.env[STATE_VARIABLE];
     // All processes of a mount have one state folder, and are one client to the masters.
-    const host = configuration.get(CommonKeys.localityNode) ?? hostname();
+    const host = hostNameOf(configuration);
     const instanceId = state && createHash("sha256").update(`${host}:${state}`).digest("hex");
     this.#clients = userClients(configuration, this.#login, instanceId);
     const onFailure = (error: unknown) => this.#log("error", "recoveryUnavailable", { error });

@@ -87,8 +87,7 @@ export class LdapDirectory {
       ? known.answer
       : this.#ask((client) => this.#bindAs(client, user, password));
     if (!isKnown) {
-      this.#answers.delete(key); // so that the new entry is the youngest
-      this.#answers.set(key, { answer, untilMs: nowMs + ANSWER_MS });
+      this.#answers.setNewest(key, { answer, untilMs: nowMs + ANSWER_MS });
     }
     try {
       return await answer;

@@ -11,7 +11,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
-import { S3Bucket, type S3Options } from "../../src/ufs/s3/s3_client.ts";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import type { S3Options } from "../../src/ufs/s3/s3_types.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3/s3_ufs.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
 

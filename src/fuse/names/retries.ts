@@ -28,6 +28,7 @@ const WALKING: ReadonlySet<Operation["kind"]> = new Set([
 
 export class Retries {
   readonly #byThread = new BoundedMap<number, FailedCall>(THREADS_MAX);
+  readonly #newest = new BoundedMap<number, FailedCall>(SAVED_MAX);
   readonly #recorder: Recorder;
 
   constructor(recorder = NO_RECORDER) {
@@ -35,11 +36,11 @@ export class Retries {
   }
 
   save(): SavedRetry[] {
-    return [...this.#byThread.entries()].slice(-SAVED_MAX);
+    return [...this.#newest.entries()];
   }
 
   restore(saved: readonly SavedRetry[]): void {
-    for (const [pid, failed] of saved) this.#byThread.set(pid, failed);
+    for (const map of [this.#byThread, this.#newest]) for (const row of saved) map.set(...row);
   }
 
   isRetry({ pid, operation: { kind } }: FuseRequest): boolean {
@@ -73,8 +74,9 @@ export class Retries {
   }
 
   #set(pid: number, failed: FailedCall | null): void {
-    this.#byThread.delete(pid);
-    if (failed !== null) this.#byThread.set(pid, failed);
+    for (const map of [this.#byThread, this.#newest])
+      if (failed === null) map.delete(pid);
+      else map.setNewest(pid, failed);
     this.#recorder.touch("mount", ONLY);
   }
 }

@@ -141,11 +141,6 @@ export class Wal implements RaftStorage {
     return this.#configs.memberships();
   }
 
-  /** Payload of the config entry in force at `index`; null: the founders' membership. */
-  membershipPayloadAt(index: LogIndex): Uint8Array | null {
-    return this.#configs.payloadAt(index);
-  }
-
   promised(): Position | null {
     return this.#promised;
   }

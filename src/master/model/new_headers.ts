@@ -34,6 +34,7 @@ export function newHeadersOf(file: Inode | null): NewHeaders | undefined {
   return newHeadersBy({ xattr: file.xattr, revision: revisionOf(file) }, mayReplace);
 }
 
+/** The tests of release 0.4.0, which run against this build, pass files without `xattr`. */
 export function newHeadersBy(
   { xattr = {}, revision }: Pick<FileInfo, "xattr" | "revision">,
   mayReplace = true,

@@ -99,8 +99,7 @@ export class BlockPlaces {
     const asked =
       store.capabilities.blocks?.placesOf(pathWithinStore(ufsPath)) ?? Promise.resolve([]);
     const places = (await asked.catch(ignoring())) ?? []; // reading the file will show the error
-    this.#known.delete(key);
-    this.#known.set(key, { places, askedMs: nowMs });
+    this.#known.setNewest(key, { places, askedMs: nowMs });
     return places;
   }
 }

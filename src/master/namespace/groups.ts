@@ -111,8 +111,7 @@ export class OsGroupMapping implements GroupMapping {
         `The system of this master does not say which groups user ${user} is in`,
         "It is overloaded, or cannot start another process",
       );
-    this.#known.delete(user);
-    this.#known.set(user, { groups, askedMs });
+    this.#known.setNewest(user, { groups, askedMs });
     return groups;
   }
 }

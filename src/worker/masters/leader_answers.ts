@@ -38,8 +38,7 @@ export class LeaderAnswers<T> {
     if (!isFresh && known !== undefined && nowMs < known.untilMs) return known.answer;
     const asked = ask();
     const answer = known === undefined || isFresh ? asked : this.#orLast(asked, known.answer);
-    this.#known.delete(key); // so that the new entry is the youngest
-    this.#known.set(key, { answer, untilMs: nowMs + ANSWER_MS });
+    this.#known.setNewest(key, { answer, untilMs: nowMs + ANSWER_MS });
     try {
       return await answer;
     } catch (error) {

@@ -150,8 +150,7 @@ export class Mounts {
 
   #keep(mountId: bigint, { facts, ufs }: Pick<Mount, "facts" | "ufs">): Mount {
     const mount: Mount = { facts, ufs, askedMs: this.#world.clock.monotonicMs() };
-    this.#mounts.delete(mountId);
-    this.#mounts.set(mountId, mount);
+    this.#mounts.setNewest(mountId, mount);
     return mount;
   }
 }

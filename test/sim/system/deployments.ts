@@ -1,6 +1,6 @@
 /**
- * The settings that users run, and the ages that their clusters reach. What a deployment leaves
- * open is drawn for each seed.
+ * The settings that users run, and the ages that their clusters reach. Settings that a deployment
+ * leaves open are drawn for each seed.
  * @module
  */
 import type { SimRandom } from "../random.ts";
@@ -20,7 +20,7 @@ export const DEFAULT_SETTINGS = {
   ageMs: 0,
 };
 
-/** What `npm start` and the chart have in common. */
+/** The settings that `npm start` and the chart share. */
 const PACKAGED = {
   masters: 3,
   workers: 2,

@@ -44,11 +44,6 @@ export type Work = {
   readonly rejectedIds: ReadonlySet<InodeId>;
 };
 
-function setNewest<K, V>(map: BoundedMap<K, V>, key: K, value: V): void {
-  map.delete(key);
-  map.set(key, value);
-}
-
 export class ClientWrites {
   readonly #parts: LeaderParts;
   readonly #byConnection = new WeakMap<object, Writes>();
@@ -80,7 +75,7 @@ export class ClientWrites {
       (key && this.#byInstance.get(key)) ||
       new Writes();
     if (client) this.#byConnection.set(client, writes);
-    if (key) setNewest(this.#byInstance, key, writes);
+    if (key) this.#byInstance.setNewest(key, writes);
     return writes;
   }
 
@@ -98,12 +93,12 @@ export class ClientWrites {
     const inode = view.inode(id) ?? view.inode(view.currentId(id));
     let directory = inode?.kind === "file" ? view.inode(inode.parentId) : inode;
     if (directory === null) return;
-    setNewest(this.#writesOf(call).directories, directory.id, this.#journalMs());
+    this.#writesOf(call).directories.setNewest(directory.id, this.#journalMs());
     if (!this.#isRecent(this.#inheritedMs)) return;
     while (directory !== null && directory.createdMs > this.#inheritedMs)
       directory = view.inode(directory.parentId);
     if (directory !== null && this.#isRecent(directory.createdMs))
-      setNewest(this.#inheritedDirectories, directory.id, true);
+      this.#inheritedDirectories.setNewest(directory.id, true);
   }
 
   /** The client's later deletes do not wait for this file again. */
