@@ -162,7 +162,7 @@ export const PLANTED_BUGS = [
     plot: "eviction",
     seed: 3,
     file: "src/master/commands/remove.ts",
-    find: "isAlluxioOnly && isStored(target) && editor.view.rules() >= 3",
+    find: "isAlluxioOnly && isStored(target) && editor.view.rules() >= 11",
     replace: "false",
   },
   {
@@ -187,7 +187,7 @@ export const PLANTED_BUGS = [
     plot: "commit",
     seed: 744,
     file: "src/master/commands/under_store_facts.ts",
-    find: "editor.view.rules() >= 1 ? { ufsFingerprint } : {}",
+    find: "editor.view.rules() >= 11 ? { ufsFingerprint } : {}",
     replace: "{}",
     also: [
       { file: "src/ufs/s3/s3_move.ts", find: "if (isHidden &&", replace: "if (false &&" },

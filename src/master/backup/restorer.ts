@@ -248,7 +248,7 @@ export class Restorer {
     const { view } = this.#state;
     const ended = await endedTimes(this.#state, this.#world);
     const commands: Command[] = [];
-    if (view.rules() >= 1) {
+    if (view.rules() >= 11) {
       commands.push({ kind: "endRestore", nextContainerId, refusal: REFUSAL });
     } else {
       // The first release began this restore.
@@ -262,7 +262,7 @@ export class Restorer {
       const path = view.pathOf(id);
       return path === null ? [] : { id, path };
     });
-    if (view.rules() >= 1)
+    if (view.rules() >= 11)
       for (const gone of pagesOf(written, PATHS))
         commands.push({ kind: "removeAbandoned", ended: gone });
     await Promise.all(commands.map((command) => this.#proposer.propose(SYSTEM, command)));

@@ -253,7 +253,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   syncedWithUfs: unchecked(applyObservation),
   unmount: planned(checkUnmount, unmount),
   updateMount: planned(
-    (context, command) => checkUpdateMount(context, command, context.view.rules() >= 6),
+    (context, command) => checkUpdateMount(context, command, context.view.rules() >= 11),
     updateMount,
   ),
   yieldName: planned(checkYieldName, yieldName),

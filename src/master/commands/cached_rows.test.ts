@@ -63,7 +63,7 @@ test("cached rows equal those of the store after every kind of change", () => {
     directory("/a"),
     mountCommand("/mounted", "/elsewhere"),
     { kind: "setPathConfiguration", path: "/c" as Path, properties: [{ name, value: "THROUGH" }] },
-    { kind: "adoptRules", rules: 1 },
+    { kind: "adoptRules", rules: 11 },
     { kind: "remove", path: "/c" as Path, isRecursive: true, isAlluxioOnly: true },
     directory("/c"),
   ];

@@ -154,7 +154,7 @@ export function isOnItsWay(view: CheckContext["view"], source: Inode, persists?:
   if (source.kind === "directory" || source.persistence === "PERSISTED") return false;
   if (isMetadataOnly(source)) return false;
   const isAwaited = shownPersistenceOf(source) === "TO_BE_PERSISTED" || source.replaces.length > 0;
-  return view.rules() >= 4 && ((persists ?? !source.isCompleted) || isAwaited);
+  return view.rules() >= 11 && ((persists ?? !source.isCompleted) || isAwaited);
 }
 
 /** Changes no attribute. */
@@ -252,7 +252,7 @@ export function setAttribute(
   const { editor, timeMs } = context;
   const intentIds: number[] = [];
   const { owner, group, mode } = command;
-  const isTimed = editor.view.rules() >= 2;
+  const isTimed = editor.view.rules() >= 11;
   for (const { id } of inodes) {
     const before = editor.view.existing(id);
     const after: Inode = {

@@ -53,7 +53,7 @@ export function expire(
     const checked = { view: editor.view, mounts: editor.mounts(), principal };
     if (action === "FREE") {
       // With Alluxio's DELETE, the next time to live that names no action would remove the file.
-      const ttlAction = editor.view.rules() >= 6 ? "FREE" : "DELETE";
+      const ttlAction = editor.view.rules() >= 11 ? "FREE" : "DELETE";
       editor.put({ ...freed(editor, inode), ttlMs: -1, ttlAction });
     } else if (removalProblem(checked, path, action) === null) {
       intentIds.push(...removeExpired(context, { inode, path }, action === "DELETE_ALLUXIO"));
@@ -78,7 +78,7 @@ function removeExpired(
   if (held !== null) return held.intentIds;
   const intentIds = detach(context, inode, isAlluxioOnly ? "keep" : "removeExpired");
   // The next listing loads the entry from the under store again.
-  if (isAlluxioOnly && editor.view.rules() >= 4) noteLeft(editor, inode);
+  if (isAlluxioOnly && editor.view.rules() >= 11) noteLeft(editor, inode);
   else if (isAlluxioOnly) editor.put({ ...editor.directory(inode.parentId), isListed: false });
   return intentIds;
 }

@@ -93,7 +93,7 @@ export function rememberResult(
   const { transaction } = editor;
   const { key, result, timeMs } = operation;
   const number = editor.state.nextDedupeNumber;
-  const isTimed = editor.view.rules() >= 1;
+  const isTimed = editor.view.rules() >= 11;
   transaction.put(key, dedupeRow.encode(result));
   transaction.put(
     idKey(TABLE.dedupeOrder, BigInt(number)),

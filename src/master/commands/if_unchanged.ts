@@ -57,7 +57,7 @@ export function checkUnchanged(
 
 /** Makes a change depend on what the client has seen, if it says so. */
 export function ifUnchanged(view: NamespaceView, { seen }: Call, change: Command): Command {
-  if (seen === undefined || view.rules() < 1) return change;
+  if (seen === undefined || view.rules() < 11) return change;
   switch (change.kind) {
     case "remove":
     case "rename":

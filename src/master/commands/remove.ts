@@ -68,7 +68,7 @@ export function remove(
   const intentIds = detach(context, target, inUfs);
   const { editor } = context;
   // The store still has it, so the next listing shows it.
-  if (isAlluxioOnly && isStored(target) && editor.view.rules() >= 3) noteLeft(editor, target);
+  if (isAlluxioOnly && isStored(target) && editor.view.rules() >= 11) noteLeft(editor, target);
   return { value: { kind: "none" }, intentIds };
 }
 

@@ -142,7 +142,7 @@ function loadChild(
     // not loaded yet.
     if (!known.isInUfs)
       editor.put({ ...known, isInUfs: true, persistence: "PERSISTED", isListed: false });
-    else if (known.createdMs === 0 && editor.view.rules() >= 2)
+    else if (known.createdMs === 0 && editor.view.rules() >= 11)
       editor.put(withTimes(known, fact.lastModifiedMs));
     return;
   }
@@ -252,7 +252,7 @@ export function checkFilePersisted(
   const isGone = file?.kind !== "file" || view.chainOf(fileId) === null;
   // The writer of a replaced file has put it into the store under its name. Without its version, a
   // file of others could be taken for it.
-  const isKnown = isGone && view.rules() >= 5 && ufsFingerprint !== "";
+  const isKnown = isGone && view.rules() >= 11 && ufsFingerprint !== "";
   if (!isTemporary(tempUfsPath) && !isKnown)
     throw invalid(`${tempUfsPath} is not a temporary file`, "Report the path that was given out");
   if (isGone) return null;
@@ -290,7 +290,7 @@ export function filePersisted(
   if (file === null) {
     const task = editor.view.persistRow(fileId);
     // The file is in a removed directory whose inodes are yet to be deleted.
-    const isGarbage = task?.state === "waiting" && editor.view.rules() >= 4;
+    const isGarbage = task?.state === "waiting" && editor.view.rules() >= 11;
     // A repeated report: the rename of the first one is still pending and needs the temporary file.
     if (task?.tempUfsPath === tempUfsPath && !isGarbage)
       return { value: { kind: "inode", id: fileId }, intentIds: [] };
@@ -304,7 +304,7 @@ export function filePersisted(
   editor.putPersist(fileId, { tempUfsPath, state: "committing" });
   const intentIds = bringToUfs(context, queuedVersionOf(file), tempUfsPath);
   // By its version the leader recognizes the file if it has to repeat the rename.
-  const version = editor.view.rules() >= 1 ? { ufsFingerprint } : {};
+  const version = editor.view.rules() >= 11 ? { ufsFingerprint } : {};
   editor.put({ ...file, ...version, isInUfs: true });
   restartOvertakenCopies(context, editor.file(fileId));
   return { value: { kind: "inode", id: fileId }, intentIds };
@@ -317,7 +317,7 @@ export function fileMoved(
   { ufsFingerprint }: IntentOutcome,
 ): void {
   const file = editor.view.inode(inodeId);
-  if (file?.kind !== "file" || ufsFingerprint === "" || editor.view.rules() < 1) return;
+  if (file?.kind !== "file" || ufsFingerprint === "" || editor.view.rules() < 11) return;
   if (file.persistence === "PERSISTED") editor.put({ ...file, ufsFingerprint });
   else if (reserves(editor.view))
     editor.put({ ...file, replaces: file.replaces.map((one) => ({ ...one, ufsFingerprint })) });
@@ -329,7 +329,7 @@ export function fileSettled(
   { refusal, ufsFingerprint }: IntentOutcome,
 ): void {
   const { editor, timeMs } = context;
-  const isCleared = refusal !== null && tempUfsPath !== null && editor.view.rules() >= 4;
+  const isCleared = refusal !== null && tempUfsPath !== null && editor.view.rules() >= 11;
   if (isCleared && editor.mounts().holding(tempUfsPath) !== null)
     editor.addIntent({ kind: "remove", ufsPath: tempUfsPath, isRecursive: false }, timeMs);
   const file = editor.view.inode(fileId);
@@ -354,7 +354,7 @@ export function fileSettled(
   if (task !== null)
     editor.putPersist(fileId, { tempUfsPath: next ?? task.tempUfsPath, state: "waiting" });
   const replaces =
-    editor.view.rules() >= 10 ? withCopy(queuedVersionOf(file), ufsFingerprint) : file.replaces;
+    editor.view.rules() >= 11 ? withCopy(queuedVersionOf(file), ufsFingerprint) : file.replaces;
   editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
 }
 

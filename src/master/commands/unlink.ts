@@ -17,7 +17,7 @@ export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
   const directory = editor.directory(directoryId);
   if (!directory.isInUfs || !directory.isListed) return;
   editor.put(
-    editor.view.rules() >= 4 ? listedBefore(directory) : { ...directory, isListed: false },
+    editor.view.rules() >= 11 ? listedBefore(directory) : { ...directory, isListed: false },
   );
 }
 
@@ -29,7 +29,7 @@ export function noteLeft(editor: NamespaceEditor, child: Inode): void {
   if (isStored(child)) editor.noteStoreChange("evicted", child);
   distrust(editor, child.parentId);
   const directory = editor.directory(child.parentId);
-  if (editor.view.rules() >= 7 && isStored(child) && wasListedBefore(directory))
+  if (editor.view.rules() >= 11 && isStored(child) && wasListedBefore(directory))
     editor.put({ ...directory, ufsFingerprint: "" });
 }
 

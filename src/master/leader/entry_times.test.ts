@@ -23,7 +23,7 @@ test("the time goes on while the clock of a new leader is behind", () => {
 });
 
 test("entries share a time only once all masters apply them so", () => {
-  const steps = [10, 11].map((rules) => {
+  const steps = [0, 11].map((rules) => {
     const replica = new Replica();
     const lastMs = () => replica.state.view.state().lastTimeMs;
     replica.run(INITIALIZE);

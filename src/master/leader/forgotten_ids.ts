@@ -53,7 +53,7 @@ export class ForgottenIds {
   #begin(): void {
     this.#hasLed = true;
     const { view } = this.#parts.state;
-    if (view.restoring() !== null || !view.isInitialized() || view.rules() < 1) return;
+    if (view.restoring() !== null || !view.isInitialized() || view.rules() < 11) return;
     const next = view.ids().nextContainerId;
     const count = this.#countAfter(view.state().lastTimeMs, next);
     if (count > 0 && next + count <= CONTAINER_ID_MAX) void this.#skipTo(next + count);
@@ -87,7 +87,7 @@ export class ForgottenIds {
     const newestId = Number(containerIdOf(newest));
     const nextContainerId = newestId + GAP;
     if (this.#isSkipping || newestId < view.ids().nextContainerId) return;
-    if (view.rules() < 1 || nextContainerId > CONTAINER_ID_MAX) return;
+    if (view.rules() < 11 || nextContainerId > CONTAINER_ID_MAX) return;
     this.#isSkipping = true;
     void this.#skipTo(nextContainerId).then((isDone) => {
       this.#isSkipping = false;

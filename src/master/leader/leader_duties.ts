@@ -123,7 +123,7 @@ export class LeaderDuties {
   #isRootOutdated(): boolean {
     const { state, options } = this.#parts;
     const wanted = options.isRootUfsReadOnly;
-    return wanted !== null && wanted !== this.#root().isReadOnly && state.view.rules() >= 6;
+    return wanted !== null && wanted !== this.#root().isReadOnly && state.view.rules() >= 11;
   }
 
   /** Journals whether the root is read-only; concurrent calls share one attempt. */

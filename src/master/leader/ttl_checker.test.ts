@@ -180,11 +180,10 @@ test("a directory that was loaded without times gets them with its TTL, or when 
   assert.deepEqual(await list(fixture, "/"), ["/e"]);
 });
 
-test("a TTL that rules 1 gave to a directory without times begins with rules 2", async () => {
+test("a TTL that rules 0 gave to a directory without times begins with rules 11", async () => {
   const replica = new Replica();
   const { state } = replica;
   replica.run(INITIALIZE);
-  replica.run({ kind: "adoptRules", rules: 1 });
   replica.run(LOADED_WITHOUT_TIMES);
   const id = state.view.walk(at("/d")).inodes.at(-1)?.id;
   assert.ok(id !== undefined);
@@ -218,7 +217,7 @@ test("a TTL that rules 1 gave to a directory without times begins with rules 2",
   await look();
   assert.deepEqual(asked, []);
   replica.waitMs(world.clock.wallMs());
-  replica.run({ kind: "adoptRules", rules: 2 });
+  replica.run({ kind: "adoptRules", rules: 11 });
   await look();
   await look();
   assert.deepEqual(asked, ["setAttribute"]);

@@ -229,7 +229,7 @@ export class TtlChecker {
     const ids = ends.flatMap(({ id }) =>
       view.inode(id)?.createdMs === 0 && view.pathOf(id) !== null ? [id] : [],
     );
-    if (ids.length > 0 && view.rules() >= 2)
+    if (ids.length > 0 && view.rules() >= 11)
       await proposer.propose(SYSTEM, { kind: "setAttribute", ids, ...NO_ATTRIBUTES });
   }
 

@@ -250,7 +250,7 @@ const LOAD_COMMANDS: readonly Command[] = [
     },
   },
 ];
-/** Commands added with rules 1. */
+/** Commands added with rules 11. */
 const RULES_COMMANDS: readonly Command[] = [{ kind: "adoptRules", rules: 1 }];
 
 /** Commands added with changes of extended attributes. */
@@ -467,8 +467,7 @@ test("entries with another version, missing bytes or extra bytes are refused", (
 /** The highest command tag that every build with these rules can decode. */
 const LAST_TAGS = [
   { rules: 0, tag: 32 },
-  { rules: 1, tag: 53 },
-  { rules: 4, tag: 55 },
+  { rules: 11, tag: 55 },
 ];
 const RELEASED_RULES = 11;
 
@@ -484,7 +483,7 @@ test("each command waits for the first rules under which all masters can decode 
     else if (first === undefined) assert.ok(rules > RELEASED_RULES && rules <= RULES, command.kind);
     else if ("ttlAction" in command) {
       assert.equal(minimumRules({ ...command, ttlAction: "FREE" }), first, command.kind);
-      assert.equal(minimumRules({ ...command, ttlAction: "DELETE_ALLUXIO" }), Math.max(first, 1));
+      assert.equal(minimumRules({ ...command, ttlAction: "DELETE_ALLUXIO" }), Math.max(first, 11));
     } else assert.equal(rules, first, command.kind);
   }
 });

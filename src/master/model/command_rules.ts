@@ -37,24 +37,24 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   syncedWithUfs: 0,
   unmount: 0,
   updateMount: 0,
-  addToken: 1,
-  byWriter: 1,
-  createWithParents: 1,
-  endRestore: 1,
-  finishFile: 1,
-  ifUnchanged: 1,
-  persistLater: 1,
-  removeAbandoned: 1,
-  removeTokens: 1,
-  removeUnchecked: 1,
-  setFolderQuota: 1,
-  setMedia: 1,
-  setUserQuota: 1,
-  setXattr: 1,
-  settleRefusals: 1,
-  skipIds: 1,
-  renameToPersist: 4,
-  replaceFile: 4,
+  addToken: 11,
+  byWriter: 11,
+  createWithParents: 11,
+  endRestore: 11,
+  finishFile: 11,
+  ifUnchanged: 11,
+  persistLater: 11,
+  removeAbandoned: 11,
+  removeTokens: 11,
+  removeUnchecked: 11,
+  setFolderQuota: 11,
+  setMedia: 11,
+  setUserQuota: 11,
+  setXattr: 11,
+  settleRefusals: 11,
+  skipIds: 11,
+  renameToPersist: 11,
+  replaceFile: 11,
 
   openSession: 12,
   endSession: 12,
@@ -86,6 +86,6 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
 
 export function minimumRules(command: Command): number {
   if ("replacesDirectory" in innerOf(command)) return 12;
-  const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 1 : 0;
+  const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 11 : 0;
   return Math.max(MINIMUM_RULES[command.kind], ofFields);
 }

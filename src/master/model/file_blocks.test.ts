@@ -241,7 +241,7 @@ test("a CACHE_THROUGH file with only its first blocks cached keeps them and its 
 
 test("a CACHE_THROUGH file whose client has left out the first bytes keeps no copies", () => {
   const writer = new Writer();
-  writer.replica.run({ kind: "adoptRules", rules: 6 });
+  writer.replica.run({ kind: "adoptRules", rules: 11 });
   assert.equal(writer.commit(writer.newBlock(), 1, 100), "ok");
   assert.equal(writer.commit(writer.newBlock(), 2, 100), "ok");
   assert.equal(writer.complete({ ufsLengthBytes: 300 }), "ok");
@@ -249,25 +249,28 @@ test("a CACHE_THROUGH file whose client has left out the first bytes keeps no co
   writer.assertReplays();
 });
 
-for (const rules of [8, 9])
+for (const rules of [0, 11])
   test(`rules ${rules}: the first blocks of a file whose caching has ended may be shifted`, () => {
     const writer = new Writer();
     writer.replica.run({ kind: "adoptRules", rules });
     const { id } = writer.file();
-    // Under rules 8 the fixture would refuse a shifted copy that stays.
-    assert.equal(writer.commit(writer.newBlock(), rules === 9 ? 1 : 0, 100), "ok");
+    // Under rules 0 the fixture would refuse a shifted copy that stays.
+    assert.equal(writer.commit(writer.newBlock(), rules === 11 ? 1 : 0, 100), "ok");
     writer.newBlock();
     assert.equal(writer.complete({ ufsLengthBytes: 330 }), "ok");
-    assert.deepEqual([writer.copies.size, writer.file().id === id], [9 - rules, rules === 8]);
+    assert.deepEqual(
+      [writer.copies.size, writer.file().id === id],
+      rules === 0 ? [1, true] : [0, false],
+    );
     writer.assertReplays();
   });
 
 for (const [rules, isLost, secondBytes, keepsId] of [
-  [9, false, null, true],
-  [9, false, 100, true],
-  [9, false, 40, false],
-  [9, true, null, false],
-  [8, false, null, false],
+  [11, false, null, true],
+  [11, false, 100, true],
+  [11, false, 40, false],
+  [11, true, null, false],
+  [0, false, null, false],
 ] as const)
   test(`the number of the last block shows that none was lost: ${[rules, isLost, secondBytes]}`, () => {
     const writer = new Writer();

@@ -135,14 +135,14 @@ export function completionInUfs(
   const complete: FileInode = { ...file, ...known };
   const handedOut = Math.min(file.blockCount, blockCount);
   // No number was lost if the last one is right, so missing blocks just were not cached.
-  const mayMiss = rules >= 9 && lastSequence === blockCount - 1;
+  const mayMiss = rules >= 11 && lastSequence === blockCount - 1;
   const isSound = (sequence: number) => {
     const blockBytes = committed(sequence);
     return blockBytes === null ? mayMiss : blockBytes === lengthAt(complete, sequence);
   };
   let sound = 0;
   while (sound < handedOut && isSound(sound)) sound++;
-  const mayBeShifted = rules >= 9 ? !isFromStart : rules >= 6 && sound === handedOut;
+  const mayBeShifted = rules >= 11 && !isFromStart;
   if (mayBeShifted && sound > 0 && sound < blockCount) return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For
   // numbers after it, this cannot be known.

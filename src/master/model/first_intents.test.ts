@@ -27,7 +27,7 @@ test("a removal that waits during an update from rules 0 takes its file; a later
   }
   replica.run({ kind: "remove", path: at("/d/g"), isRecursive: false, isAlluxioOnly: true });
   remove("/f");
-  replica.run({ kind: "adoptRules", rules: 1 });
+  replica.run({ kind: "adoptRules", rules: 11 });
   remove("/d");
   replica.run({ kind: "adoptRules", rules: RULES });
   // Others have put a file in the place of the directory.

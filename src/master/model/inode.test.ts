@@ -178,7 +178,7 @@ test("rows, keys and tables change with STORE_SCHEMA_VERSION only", () => {
   );
 });
 
-/** Intents added with rules 1; their fixture is intents-v1.hex. */
+/** Intents added with rules 11; their fixture is intents-v1.hex. */
 const newActions: readonly IntentAction[] = [
   { kind: "removeKnown", directoryId: directory.id, ufsPath: "/u/ä" },
   { kind: "renameNew", inodeId: file.id, fromUfsPath: "/u/a", toUfsPath: "/u/b" },

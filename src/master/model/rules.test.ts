@@ -29,14 +29,16 @@ test("rules never go back to older ones, and a master that does not know them ex
   replica.run({ kind: "adoptRules", rules: RULES });
   replica.run({ kind: "adoptRules", rules: 0 });
   assert.equal(replica.state.view.rules(), RULES);
-  assert.throws(
-    () => replica.run({ kind: "adoptRules", rules: RULES + 1 }),
-    (error: RockpoolError) => error.status === "FAILED_PRECONDITION" && /build/.test(error.message),
-  );
+  for (const rules of [1, 10, RULES + 1])
+    assert.throws(
+      () => replica.run({ kind: "adoptRules", rules }),
+      (error: RockpoolError) =>
+        error.status === "FAILED_PRECONDITION" && /build/.test(error.message),
+    );
 });
 
 test("a rename over a persisted file names its version only once all masters can read that", () => {
-  const kinds = [0, 5, 6].map((rules) => {
+  const kinds = [0, 11].map((rules) => {
     const replica = new Replica();
     replica.run(INITIALIZE);
     replica.run({ kind: "adoptRules", rules });
@@ -47,11 +49,11 @@ test("a rename over a persisted file names its version only once all masters can
     replica.run({ kind: "rename", path: at("/a"), dstPath: at("/b"), isOverwrite: true });
     return replica.state.view.intents(0, 9).map(({ row }) => row.action.kind);
   });
-  assert.deepEqual(kinds, [["rename"], ["rename"], ["renameOverVersions"]]);
+  assert.deepEqual(kinds, [["rename"], ["renameOverVersions"]]);
 });
 
-test("the root's mount and the action of an ended FREE change only under rules 6", () => {
-  const results = [5, 6].map((rules) => {
+test("the root's mount and the action of an ended FREE change only under rules 11", () => {
+  const results = [0, 11].map((rules) => {
     const replica = new Replica();
     const { view } = replica.state;
     replica.run(INITIALIZE);
@@ -145,17 +147,14 @@ test("new rules are adopted once every other master reports that it knows them",
   assert.deepEqual(asked, [RULES]);
 });
 
-test("a directory whose stored file has left loses its mark only under rules 7", () => {
-  const marks = [6, 7].map((rules) => {
-    const replica = new Replica();
-    const { view } = replica.state;
-    replica.run(INITIALIZE);
-    replica.run({ kind: "adoptRules", rules });
-    const path = at("/d/f");
-    replica.run({ kind: "createFile", path, ...CREATE_FILE });
-    replica.run({ kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: 0 });
-    replica.run({ kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
-    return lastOf(view.walk(path)).ufsFingerprint;
-  });
-  assert.deepEqual(marks, ["listed ", ""]);
+test("a directory whose stored file has left loses its mark", () => {
+  const replica = new Replica();
+  const { view } = replica.state;
+  replica.run(INITIALIZE);
+  replica.run({ kind: "adoptRules", rules: 11 });
+  const path = at("/d/f");
+  replica.run({ kind: "createFile", path, ...CREATE_FILE });
+  replica.run({ kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: 0 });
+  replica.run({ kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
+  assert.equal(lastOf(view.walk(path)).ufsFingerprint, "");
 });

@@ -102,7 +102,7 @@ export async function persistAt(
   await begin();
   await loader.ensureLoaded(path, freshnessFor(call));
   const target = targetOf(view.walk(path));
-  if (target?.kind === "file" && waitMs > 0 && view.rules() >= 1) {
+  if (target?.kind === "file" && waitMs > 0 && view.rules() >= 11) {
     await journal.readBarrier();
     proposer.check(call.principal, command);
     await waits.begin(target.id, waitMs);

@@ -29,7 +29,7 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
   const { unmounts = false, isUnchecked = false, isRecursive, isAlluxioOnly } = removal.options;
   const takesTree = isRecursive && !isAlluxioOnly;
   const command: Command =
-    takesTree && isUnchecked && state.view.rules() >= 1
+    takesTree && isUnchecked && state.view.rules() >= 11
       ? { kind: "removeUnchecked", path }
       : { kind: "remove", path, isRecursive, isAlluxioOnly };
   if (unmounts && takesTree && !isUnchecked) {

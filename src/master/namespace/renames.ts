@@ -33,7 +33,7 @@ export class Renames {
     const reach = replacesDirectory && view.rules() >= 12 ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
       ({ kind, path, dstPath, isOverwrite, ...reach }) as const;
-    const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
+    const command = commandFor(persists && view.rules() >= 11 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       const moved = targetOf(view.walk(path));
@@ -72,7 +72,7 @@ export class Renames {
     const replaced = targetOf(state.view.walk(dstPath));
     if (source === null || replaced === null || versionsInStore(replaced).length === 0)
       return false;
-    if (source.persistence !== "NOT_PERSISTED" || state.view.rules() < 4) return false;
+    if (source.persistence !== "NOT_PERSISTED" || state.view.rules() < 11) return false;
     return (await pendingPersistWithin(state, source, pause)) !== null;
   }
 
@@ -82,7 +82,7 @@ export class Renames {
     const inode = targetOf(view.walk(path));
     // Moved or removed since, or queued together with the rename.
     if (inode === null || (inode.kind === "file" && inode.persistence !== "NOT_PERSISTED")) return;
-    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= 1)
+    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= 11)
       return waits.begin(inode.id, 0);
     const schedule = async ({ inode: file }: Listed) => {
       const isCached = file.kind === "file" && file.persistence === "NOT_PERSISTED";

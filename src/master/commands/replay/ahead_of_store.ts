@@ -29,7 +29,7 @@ export function detachAhead(
 ): number[] {
   const takesTree = inUfs === "removeTree" || inUfs === "removeExpired";
   const intentIds: number[] = [];
-  const isNew = editor.view.rules() >= 1;
+  const isNew = editor.view.rules() >= 11;
   const hasTree = target.kind === "directory" && target.childCount > 0;
   const isKnownOnly = isNew && takesTree && target.isInUfs && hasTree;
   if (target.kind === "file" && target.replaces.length > 0) {
@@ -62,11 +62,11 @@ export function detachAhead(
 }
 
 /**
- * Removes the temporary file of an unfinished persist task; no client waits for this. Since rules 4
- * such a file is removed when its worker reports it, or the store refuses it.
+ * Removes the temporary file of an unfinished persist task; no client waits for this. Since rules
+ * 11 such a file is removed when its worker reports it, or the store refuses it.
  */
 function removeTemporary(editor: NamespaceEditor, { id }: Inode, timeMs: number): void {
-  if (editor.view.rules() >= 4) return;
+  if (editor.view.rules() >= 11) return;
   const task = editor.view.persistRow(id);
   if (task?.state === "waiting")
     editor.addIntent({ kind: "remove", ufsPath: task.tempUfsPath, isRecursive: false }, timeMs);
@@ -74,7 +74,6 @@ function removeTemporary(editor: NamespaceEditor, { id }: Inode, timeMs: number)
 
 /** Takes a file's name, but keeps its inode, until rollback.ts settles it. */
 function setAside({ editor, timeMs }: ChangeContext, file: Inode): void {
-  removeTemporary(editor, file, timeMs);
   editor.removePersist(file.id);
   editor.unlink(file, timeMs);
   editor.put({ ...file, parentId: NO_PARENT });
@@ -124,8 +123,8 @@ function moveOf(
   places: Pick<MoveAction, "inodeId" | "fromUfsPath" | "toUfsPath">,
   replaced: Inode | null,
 ): MoveAction {
-  if (replaced === null) return { kind: rules >= 1 ? "renameNew" : "rename", ...places };
-  if (rules < 6) return { kind: "rename", ...places };
+  if (rules < 11) return { kind: "rename", ...places };
+  if (replaced === null) return { kind: "renameNew", ...places };
   const versions = versionsInStore(replaced);
   return { kind: "renameOverVersions", ...places, versions, isExact: false };
 }
@@ -135,6 +134,6 @@ function isOnlyCached(editor: ChangeContext["editor"], inode: Inode): boolean {
   // The store may have a file of others by now under a name that is being overwritten.
   const isKept = inode.kind === "file" && (inode.isCompleted || inode.replaces.length > 0);
   // It may also refuse a file that is just getting its name there.
-  const isArriving = inode.persistence === "TO_BE_PERSISTED" && editor.view.rules() >= 6;
-  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= 1;
+  const isArriving = inode.persistence === "TO_BE_PERSISTED";
+  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= 11;
 }

@@ -8,12 +8,12 @@ import { at, CREATE_FILE } from "../../namespace/master_fixture.ts";
 import { checkRows, INITIALIZE, Replica } from "../state_fixture.ts";
 
 /** A namespace with some persisted files, and the cached one `/d/t`. */
-function setUp(rules = 11) {
+function setUp() {
   const replica = new Replica();
   const { view } = replica.state;
   const run = (command: Command) => assert.ok(replica.run(command).isOk, command.kind);
   run(INITIALIZE);
-  run({ kind: "adoptRules", rules });
+  run({ kind: "adoptRules", rules: 11 });
   const write = (name: string, isPersisted: boolean) => {
     const path = at(name);
     run({ kind: "createFile", path, ...CREATE_FILE });
@@ -80,27 +80,18 @@ test("a cached file stays removed when its name or directory was removed between
   }
 });
 
-test("before rules 8 the first refusal ends the cached file", () => {
-  const { view, rename, answer, cachedId } = setUp(7);
-  rename("/a /d/t", "/b /d/t");
-  answer("It is read-only", 1);
-  assert.equal(view.inode(cachedId), null);
-});
-
 test("a renamed file whose old name is taken or gone makes way for the cached one", () => {
   const blockers: Command[] = [
     { kind: "createFile", path: at("/stage/a"), ...CREATE_FILE },
     { kind: "remove", path: at("/stage"), isRecursive: true, isAlluxioOnly: false },
   ];
-  for (const blocker of blockers)
-    for (const rules of [7, 8]) {
-      const { run, view, rename, answer, cachedId } = setUp(rules);
-      const { id } = lastOf(view.walk(at("/stage/a")));
-      rename("/stage/a /d/t");
-      run(blocker);
-      answer("It is read-only");
-      assert.equal(lastOf(view.walk(at("/d/t"))).id, rules < 8 ? id : cachedId, blocker.kind);
-    }
+  for (const blocker of blockers) {
+    const { run, view, rename, answer, cachedId } = setUp();
+    rename("/stage/a /d/t");
+    run(blocker);
+    answer("It is read-only");
+    assert.equal(lastOf(view.walk(at("/d/t"))).id, cachedId, blocker.kind);
+  }
 });
 
 test("a cached file outlives all chains of three refused renames that begin over it", () => {
@@ -119,13 +110,11 @@ test("a cached file outlives all chains of three refused renames that begin over
 });
 
 test("a cached file is back when the renamed one has moved on without a rename in the store", () => {
-  for (const rules of [7, 8]) {
-    const { run, view, rename, answer, cachedId } = setUp(rules);
-    const path = at("/a");
-    run({ kind: "replaceFile", path, ...CREATE_FILE, isOverwrite: true });
-    run({ kind: "completeFile", path, ...COMPLETE });
-    rename("/a /d/t", "/d/t /b");
-    answer("It is read-only");
-    assert.equal(view.pathOf(cachedId), rules < 8 ? null : "/d/t");
-  }
+  const { run, view, rename, answer, cachedId } = setUp();
+  const path = at("/a");
+  run({ kind: "replaceFile", path, ...CREATE_FILE, isOverwrite: true });
+  run({ kind: "completeFile", path, ...COMPLETE });
+  rename("/a /d/t", "/d/t /b");
+  answer("It is read-only");
+  assert.equal(view.pathOf(cachedId), "/d/t");
 });

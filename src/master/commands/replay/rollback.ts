@@ -105,8 +105,8 @@ export function settleApplied(
   if (refusal !== null) {
     undoRefusedChange(context, id, row.action, moves);
     if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
-      if (view.rules() >= 5) redirectLater(editor, id, found.action);
-      row.isTakenBack = view.rules() >= 10;
+      row.isTakenBack = view.rules() >= 11;
+      if (row.isTakenBack) redirectLater(editor, id, found.action);
     }
   } else if (isMove(row.action)) {
     const replaced = setAsideBy(view, row.action);
@@ -134,7 +134,7 @@ function undoRefusedChange(
     case "removeKnown":
     case "removeVersions":
       showAgain(context, action.ufsPath);
-      if (editor.view.rules() >= 8) showCovered(editor, action.ufsPath);
+      if (editor.view.rules() >= 11) showCovered(editor, action.ufsPath);
       break;
     case "rename":
     case "renameNew":
@@ -142,8 +142,10 @@ function undoRefusedChange(
     case "renameOverVersions": {
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
-      if (!isTakenBack && editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
-      if (!isTakenBack && editor.view.rules() >= 8) showCovered(editor, action.fromUfsPath);
+      if (!isTakenBack && editor.view.rules() >= 11) {
+        showAgain(context, action.fromUfsPath);
+        showCovered(editor, action.fromUfsPath);
+      }
       const file = setAsideBy(editor.view, action);
       if (file === null) break;
       const isSpared =
@@ -200,9 +202,8 @@ function moveBack(context: ChangeContext, action: MoveAction): boolean {
 
 /** Whether a later rename takes a file away from the name of the cached one that it replaced. */
 function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boolean {
-  if (view.rules() < 6) return false;
   // A file that is not persisted may have moved without a rename in the store.
-  const path = view.rules() < 8 ? null : view.pathOf(refused.inodeId);
+  const path = view.pathOf(refused.inodeId);
   if (path !== null && path !== pathOfUfs(view.mounts(), refused.toUfsPath)) return true;
   return view
     .intents(id, Infinity)
@@ -216,7 +217,7 @@ function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boole
 function makeWay(context: ChangeContext, refused: MoveAction): boolean {
   const { view } = context.editor;
   const renamed = view.inode(refused.inodeId);
-  if (view.rules() < 8 || renamed?.persistence !== "PERSISTED") return false;
+  if (renamed?.persistence !== "PERSISTED") return false;
   if (view.pathOf(renamed.id) !== pathOfUfs(view.mounts(), refused.toUfsPath)) return false;
   detach(context, renamed, "keep");
   return true;
@@ -254,7 +255,6 @@ function handOver(
   moves: readonly DirectoryMove[],
 ): boolean {
   const { view } = editor;
-  if (view.rules() < 8) return false;
   const name = refused.toUfsPath;
   const next = view.intents(id, Infinity).find(({ id: laterId, row }) => {
     if (row.refusal !== null || row.action.kind === "setAttributes") return false;

@@ -146,7 +146,7 @@ export function intentsDone(
   const { editor } = context;
   const { view } = editor;
   const isRefused = outcomes.some(({ refusal }) => refusal !== null);
-  const moves = isRefused && view.rules() >= 5 ? directoryMoves(view) : [];
+  const moves = isRefused && view.rules() >= 11 ? directoryMoves(view) : [];
   for (const outcome of outcomes) {
     const { id, refusal } = outcome;
     const found = view.intent(id);

@@ -145,8 +145,8 @@ export class JournaledPersistQueue implements PersistQueue {
       if (staged !== undefined) throw error;
       const { tempUfsPath } = result;
       const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);
-      // Since rules 4 the refusal itself removes it.
-      if (isElsewhere && this.#parts.state.view.rules() < 4) await this.#discard(tempUfsPath);
+      // Since rules 11 the refusal itself removes it.
+      if (isElsewhere && this.#parts.state.view.rules() < 11) await this.#discard(tempUfsPath);
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       // Its directory may have been renamed since it was written.
       const movedUfsPath = this.#places.pathFor(fileId, tempUfsPath);

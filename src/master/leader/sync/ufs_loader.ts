@@ -207,7 +207,7 @@ export class UfsLoader {
    */
   async syncReplaced(path: Path): Promise<void> {
     const isPersisted = targetOf(this.#walk(path))?.persistence === "PERSISTED";
-    if (isPersisted && this.#parts.state.view.rules() >= 4) await this.ensureLoaded(path, NOW);
+    if (isPersisted && this.#parts.state.view.rules() >= 11) await this.ensureLoaded(path, NOW);
   }
 
   /**

@@ -155,7 +155,7 @@ export class FileWrites {
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
-    if (leases.isWritten(there) || state.view.rules() < 1) return;
+    if (leases.isWritten(there) || state.view.rules() < 11) return;
     proposer.check(principal, { kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
     mark("writeLease.takenOver");
     await proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id: there.id, path }] });

@@ -63,7 +63,7 @@ export async function makeDirectoryAt(
   const creation = { kind: "createDirectory", path, ...options } as const;
   // Missing parents get their own mode, since that of the path may let all users write.
   const command: Command =
-    options.isRecursive && state.view.rules() >= 1
+    options.isRecursive && state.view.rules() >= 11
       ? { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation }
       : creation;
   const { value } = await change(call, command, () =>

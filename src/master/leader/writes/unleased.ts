@@ -14,9 +14,9 @@ export function unleasedCreation(
   view: NamespaceView,
   { file, writeType, parentMode }: CommandOf<"openFile">,
 ): Command {
-  const isKeeping = file.isOverwrite && writeType === "async" && view.rules() >= 4;
+  const isKeeping = file.isOverwrite && writeType === "async" && view.rules() >= 11;
   const creation = { kind: isKeeping ? "replaceFile" : "createFile", ...file } as const;
-  return view.rules() < 1 ? creation : { kind: "createWithParents", parentMode, creation };
+  return view.rules() < 11 ? creation : { kind: "createWithParents", parentMode, creation };
 }
 
 /** Limits a change to the file that the client writes, if it says which. */
@@ -25,7 +25,7 @@ export function byWriter(
   { writtenFileId }: Call,
   change: CommandOf<"newBlock" | "completeFile" | "remove">,
 ): Command {
-  if (writtenFileId === undefined || view.rules() < 1) return change;
+  if (writtenFileId === undefined || view.rules() < 11) return change;
   return { kind: "byWriter", fileId: writtenFileId, change };
 }
 
