@@ -10,7 +10,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { S3UnderFileSystem } from "../src/ufs/s3/s3_ufs.ts";
 import {
@@ -24,13 +24,13 @@ import {
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { S3Server } from "../test/services/s3_servers.ts";
 import { python, READS, SYSTEMS, withCleanUp } from "./cold/systems.ts";
-import { machineFacts, numberFlag, percentile, textFlag } from "./harness.ts";
+import { numberFlag, percentile, saveResults, textFlag } from "./harness.ts";
 
 const ROUNDS = numberFlag("rounds", 3);
 const OF_PYTHON = ["parquet", "safetensors"];
 const isSelected = (flag: string, name: string) => textFlag(flag, name).split(",").includes(name);
 
-async function workloadsOf(data: ColdData, folder: string): Promise<Record<string, Workload>> {
+async function pythonWorkloads(data: ColdData, folder: string) {
   const sums = execFileSync(python(), [READS, "--make", folder], { encoding: "utf8" }).split(" ");
   const made = async (work: string, count: number, share: number) => {
     const content = readFileSync(join(folder, work));
@@ -38,6 +38,13 @@ async function workloadsOf(data: ColdData, folder: string): Promise<Record<strin
     const fresh = await data.copies(content, count);
     return { work, count, expected, bytes: count * share * content.length, fresh };
   };
+  return {
+    parquet: await made("parquet", 8, 2 / 16),
+    safetensors: await made("safetensors", 1, 1),
+  };
+}
+
+async function workloadsOf(data: ColdData, folder: string): Promise<Record<string, Workload>> {
   const large = await data.oneFile(512 * MiB);
   return {
     large: large(1),
@@ -45,8 +52,8 @@ async function workloadsOf(data: ColdData, folder: string): Promise<Record<strin
     footers: await data.footers(),
     tree: await data.tree(),
     small: await data.smallFiles(1000),
-    parquet: await made("parquet", 8, 2 / 16),
-    safetensors: await made("safetensors", 1, 1),
+    ...(OF_PYTHON.some((work) => isSelected("work", work)) &&
+      (await pythonWorkloads(data, folder))),
   };
 }
 
@@ -98,7 +105,6 @@ async function uploadRate(store: DistantStore): Promise<number> {
   return Math.round(percentile(rates, 0.5));
 }
 
-const machine = machineFacts();
 const rows: object[] = [];
 await withCleanUp(async (scratch, deferToEnd) => {
   const server = await S3Server.start(BUCKET);
@@ -139,8 +145,4 @@ await withCleanUp(async (scratch, deferToEnd) => {
     });
   }
 });
-if (textFlag("systems", "") + textFlag("work", "") === "")
-  writeFileSync(
-    "bench/results/cold.json",
-    `${JSON.stringify({ machine, rounds: ROUNDS, rows }, null, 2)}\n`,
-  );
+saveResults("cold", { rounds: ROUNDS, rows }, ["systems", "work"]);

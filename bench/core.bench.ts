@@ -15,7 +15,7 @@ import { FileSystem } from "../src/client/file_system.ts";
 import { openRuntime, type Runtime } from "../test/edge/runtimes.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import { compareKernels } from "./core_kernels.ts";
-import { cpuMs, machineFacts, numberFlag, percentile } from "./harness.ts";
+import { cpuMs, machineFacts, numberFlag, percentile, saveResults } from "./harness.ts";
 import { writePage } from "./page.ts";
 import { crcOf, ENTRY_BYTES, type RecoveryLog, writeRecoveryLog } from "./recovery_log.ts";
 
@@ -186,8 +186,7 @@ async function main(): Promise<void> {
     ...{ name: "core", measuredAt: new Date().toISOString(), machine: machineFacts() },
     ...{ fileBytes: FILE_BYTES, logBytes, logEntries, entryBytes: ENTRY_BYTES, kernels, results },
   };
-  mkdirSync("bench/results", { recursive: true });
-  writeFileSync("bench/results/core.json", `${JSON.stringify(document, null, 2)}\n`);
+  saveResults("core", document);
   const cpu = results.map(({ flavour, cpuMsPerGB }) => ({
     name: flavour,
     values: WAYS.map((way) => cpuMsPerGB[way]?.best ?? 0),

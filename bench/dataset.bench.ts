@@ -70,4 +70,4 @@ await withCleanUp(async (scratch, defer) => {
 });
 
 printTable(["route", "epoch", "files a second", "requests"], rows.map(Object.values));
-if (textFlag("routes", "") === "") saveResults("dataset", { files: FILES, rows });
+saveResults("dataset", { files: FILES, rows }, ["routes"]);

@@ -194,7 +194,7 @@ async function runAll(defer: Site["defer"]): Promise<void> {
       await withFleet(four, 1024 * MiB, persisting),
     );
   }
-  if (textFlag("only", "") + textFlag("routes", "") === "") saveResults("fleet", { head, rows });
+  saveResults("fleet", { head, rows }, ["only", "routes"]);
 }
 
 if (textFlag("reader", "") !== "") await serveReads(textFlag("reader", ""), textFlag("at", ""));

@@ -5,25 +5,20 @@
  * - `kills [--kills=20] [--busy=MINUTES]`: one writer alone; see gap/kills.ts. `--busy` runs only
  *   this part.
  * - `rockpool` and `alluxio`: fault × client, `[--trials=5] [--faults=a,b] [--java=no]`. A freeze
- *   ends when all clients are served again, or after `[--cap=25]` seconds.
+ *   ends when all clients are served again, or after `[--cap=25]` seconds. Only the whole table is
+ *   stored.
  * @module
  */
 import { javaToolchain } from "../test/interop/java_client.ts";
 import { measureKills } from "./gap/kills.ts";
 import { withAlluxio, withRockpool } from "./gap/systems.ts";
-import { printTable, saveCells } from "./gap/table.ts";
-import { FAULTS, type Fault, measureFault, type System } from "./gap/trials.ts";
-import { numberFlag, textFlag } from "./harness.ts";
+import { printTable } from "./gap/table.ts";
+import { type Cell, FAULTS, type Fault, measureFault, type System } from "./gap/trials.ts";
+import { chosen, numberFlag, saveResults, textFlag } from "./harness.ts";
 
 const PARTS = ["kills", "rockpool", "alluxio"] as const;
 const ALLUXIO_BASE_PORT = 9400;
-
-function chosen<T extends string>(flag: string, all: readonly T[]): T[] {
-  const names = textFlag(flag, all.join()).split(",");
-  const found = all.filter((name) => names.includes(name));
-  if (found.length < names.length) throw new Error(`--${flag} takes some of ${all.join()}`);
-  return found;
-}
+const cells: Cell[] = [];
 
 function javaClasspath(): string | null {
   if (textFlag("java", "yes") === "no") return null;
@@ -34,8 +29,8 @@ function javaClasspath(): string | null {
 }
 
 async function measure(system: System, fault: Fault): Promise<void> {
-  saveCells(
-    await measureFault(system, fault, numberFlag("trials", 5), 1000 * numberFlag("cap", 25)),
+  cells.push(
+    ...(await measureFault(system, fault, numberFlag("trials", 5), 1000 * numberFlag("cap", 25))),
   );
 }
 
@@ -59,5 +54,6 @@ if (parts.some((part) => part !== "kills")) {
       for (const fault of faults) await measure(system, fault);
     });
   if (parts.includes("alluxio") && classpath !== null) await measureAlluxio(classpath, faults);
-  printTable();
+  printTable(cells);
+  saveResults("gap_faults", { cells }, ["only", "faults", "java"]);
 }

@@ -8,6 +8,7 @@
  * load.
  * @module
  */
+import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, totalmem } from "node:os";
 
@@ -98,8 +99,26 @@ export function numberFlag(name: string, fallback: number): number {
   return Number(textFlag(name, String(fallback)));
 }
 
+/** The values of `--flag=A,B`; all without that flag. */
+export function chosen<T extends string>(flag: string, all: readonly T[]): T[] {
+  const names = textFlag(flag, all.join()).split(",");
+  const found = all.filter((name) => names.includes(name));
+  if (found.length < names.length) throw new Error(`--${flag} takes some of ${all.join()}`);
+  return found;
+}
+
+/** With "+" if the product's sources have uncommitted changes. */
+function commit(): string {
+  const git = (...words: string[]) => String(spawnSync("git", words).stdout ?? "").trim();
+  const isChanged = git("status", "--porcelain", "src", "asm", "hadoop") !== "";
+  return (git("rev-parse", "--short=8", "HEAD") || "unknown") + (isChanged ? "+" : "");
+}
+
+/** The machine, its load, and the build that it runs. */
 export function machineFacts() {
   return {
+    release: /^## (\S+)/m.exec(readFileSync("CHANGELOG.md", "utf8"))?.[1] ?? "unknown",
+    commit: commit(),
     cpu: cpus()[0]?.model ?? "unknown",
     cpuCount: cpus().length,
     memoryBytes: totalmem(),
@@ -160,20 +179,33 @@ export function figure(value: number): string {
     : "–";
 }
 
-export function printTable(
-  head: readonly string[],
-  rows: readonly (readonly (string | number)[])[],
-): void {
-  const line = (cells: readonly (string | number)[]) =>
+type Row = readonly (string | number)[];
+
+/** In Markdown. */
+export function tableOf(head: Row, rows: readonly Row[]): string {
+  const line = (cells: Row) =>
     `| ${cells.map((cell) => (typeof cell === "number" ? figure(cell) : cell)).join(" | ")} |`;
-  console.log(["", line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n"));
+  return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
 }
 
-/** Writes bench/results/<name>.json, with the date, the machine and the flags. */
-export function saveResults(name: string, results: object): void {
+export function printTable(head: Row, rows: readonly Row[]): void {
+  console.log(`\n${tableOf(head, rows)}`);
+}
+
+/**
+ * Writes bench/results/<name>.json, with the date, the machine and the flags. `--save=NAME` gives
+ * another name. A run that any of the `selectors` flags has narrowed is stored only then.
+ */
+export function saveResults(
+  name: string,
+  results: object,
+  selectors: readonly string[] = [],
+): void {
+  const file = textFlag("save", selectors.some((flag) => textFlag(flag, "") !== "") ? "" : name);
+  if (file === "") return;
   const facts = { name, measuredAt: new Date().toISOString(), flags: process.argv.slice(2) };
   const text = JSON.stringify({ ...facts, machine: machineFacts(), ...results }, null, 2);
-  writeFileSync(`bench/results/${name}.json`, `${text}\n`);
+  writeFileSync(`bench/results/${file}.json`, `${text}\n`);
 }
 
 /** Runs `count` calls, `concurrency` at a time. */

@@ -1,7 +1,7 @@
 /**
  * Compares this build with a warm Alluxio 2.9.4, with the last release, with its own core in
- * TypeScript, and with itself on another Node. All run at once and take turns. Prints the tables of
- * docs/performance.md. Needs JDK 17, Maven and FUSE.
+ * TypeScript, and with itself on another Node. All run at once and take turns.
+ * Needs JDK 17, Maven and FUSE.
  *
  * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=5] [--size=1]
  * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount] [--releases=46ce0a8]

@@ -44,8 +44,6 @@ export type RecoveryLog = {
   readonly bytes: number;
   /** Recovers the log: checks every batch and indexes every entry. */
   recover(crc32c: Crc32c): void;
-  /** Only reads the same files. */
-  readOnly(): void;
   remove(): void;
 };
 
@@ -60,7 +58,6 @@ export async function writeRecoveryLog(mib: number): Promise<RecoveryLog> {
       const { index } = recoverWal({ ...base, folder, crc32c });
       if (index.lastIndex !== lastIndex) throw new Error(`It ends at ${index.lastIndex}`);
     },
-    readOnly: () => void readSegments(folder),
     remove: () => rmSync(folder, { recursive: true, force: true }),
   };
 }

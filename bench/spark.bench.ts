@@ -129,4 +129,4 @@ printTable(
   ["route", "seconds", "requests", "load"],
   rows.map(({ route, seconds, requests, load }) => [route, seconds, String(requests), load]),
 );
-if (textFlag("routes", "") === "") saveResults("spark", { rows });
+saveResults("spark", { rows }, ["routes"]);

@@ -1,13 +1,14 @@
 /**
  * The documentation as a test: links lead to files and headings that exist, and so do the paths of
  * sources that are named; the page of commands has every command. `ROCKPOOL_WRITE_DOCS=1 npm run
- * unit -- test/docs` writes that page anew.
+ * unit -- test/docs` writes that page anew, and the figures that come from bench/results/readme.
  * @module
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
+import { FIGURE_PAGES, withFigures, writeFigures } from "../bench/readme/figures.ts";
 import { LOCAL_USAGE } from "../src/local/commands.ts";
 import { OLD_WORDS } from "../src/shell/command_groups.ts";
 import { allCommands } from "../src/shell/shell_fixture.ts";
@@ -81,6 +82,15 @@ test("paths of sources that pages name exist", () => {
     }
   }
   assert.deepEqual(missing, []);
+});
+
+test("the figures of the README's bench are those of its results", () => {
+  if (process.env["ROCKPOOL_WRITE_DOCS"] === "1") writeFigures();
+  for (const path of FIGURE_PAGES) {
+    const text = readFileSync(path, "utf8");
+    assert.match(text, /<!-- figures jobs -->/);
+    assert.equal(text, withFigures(text));
+  }
 });
 
 const cell = (text: string) => text.replaceAll("|", "\\|").replaceAll("\n", " ");

@@ -179,29 +179,6 @@ export class AlluxioCluster {
     return [...this.#masters, ...this.#workers].flatMap((process) => process?.pid ?? []);
   }
 
-  /** Number of the leading master, according to the admin shell. */
-  leader(): number {
-    const shell = [
-      "alluxio.cli.fsadmin.FileSystemAdminShell",
-      "journal",
-      "quorum",
-      "info",
-      "-domain",
-      "MASTER",
-    ];
-    const output = execFileSync("java", [...this.#flags, "-cp", this.#classpath, ...shell], {
-      encoding: "utf8",
-      stdio: ["ignore", "pipe", "ignore"],
-    });
-    const port = /^Quorum leader.*:(\d+)\s*$/m.exec(output)?.[1];
-    if (port === undefined) throw new Error(`Alluxio names no leader:\n${output}`);
-    return Number(port) - this.#basePort - 20;
-  }
-
-  kill(i: number): void {
-    this.#masters[i]?.kill("SIGKILL");
-  }
-
   stop(): void {
     for (const process of [...this.#masters, ...this.#workers]) process?.kill("SIGKILL");
   }

@@ -4,16 +4,19 @@
   epochs.py ENDPOINT ACCESS_KEY SECRET_KEY [BUCKET]
 
 Answers each line "WORK PATH COUNT" with the sum of the files' checksums. The work "list" lists the
-dataset first; any other uses the last listing.
+dataset first; "read" uses the last listing. "save" stores a checkpoint of COUNT bytes, deletes the one
+before, and answers COUNT.
 """
 import functools
 import http.client
+import io
 import os
 import sys
 import urllib.parse
 import zlib
 
 import botocore.session
+import torch
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -32,6 +35,16 @@ class Folder:
     def read(self, name):
         with open(name, "rb") as file:
             return file.read()
+
+    def save(self, path, state):
+        os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
+        with open(self.root + path, "wb") as file:
+            torch.save(state, file)
+            file.flush()
+            os.fsync(file.fileno())
+
+    def remove(self, path):
+        os.remove(self.root + path)
 
 
 class Bucket:
@@ -53,6 +66,17 @@ class Bucket:
     def connection(self):
         return http.client.HTTPConnection(urllib.parse.urlparse(self.endpoint).netloc)
 
+    def object(self, path):
+        return dict(zip(("Bucket", "Key"), f"{self.bucket}{path}".lstrip("/").split("/", 1)))
+
+    def save(self, path, state):
+        content = io.BytesIO()
+        torch.save(state, content)
+        self.client.put_object(**self.object(path), Body=content.getvalue())
+
+    def remove(self, path):
+        self.client.delete_object(**self.object(path))
+
     def read(self, name):
         request = AWSRequest("GET", self.endpoint + name)
         self.signer.add_auth(request)
@@ -72,8 +96,16 @@ class Checksums(Dataset):
 
 
 source = Folder(*sys.argv[1:]) if len(sys.argv) == 2 else Bucket(*sys.argv[1:])
+checkpoint = None
 for line in sys.stdin:
-    work, path, _ = line.split()
+    work, path, count = line.split()
+    if work == "save":
+        source.save(path, torch.rand(int(count) // 4))
+        if checkpoint is not None:
+            source.remove(checkpoint)
+        checkpoint = path
+        print(count, flush=True)
+        continue
     if work == "list":
         dataset = Checksums(source, path)
     loader = DataLoader(dataset, 64, shuffle=True, num_workers=8, multiprocessing_context="fork")

@@ -1,24 +1,11 @@
 /**
- * The table of fault × client. A run replaces only the cells that it has measured.
+ * The table of fault × client.
  * @module
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { machineFacts, percentile } from "../harness.ts";
+import { percentile } from "../harness.ts";
 import { type Cell, FAULTS } from "./trials.ts";
 
-const FILE = "bench/results/gap_faults.json";
-
 const rowOf = ({ system, client }: Cell) => `${system}: ${client}`;
-
-function savedCells(): readonly Cell[] {
-  return existsSync(FILE) ? JSON.parse(readFileSync(FILE, "utf8")).cells : [];
-}
-
-export function saveCells(measured: readonly Cell[]): void {
-  const byKey = new Map([...savedCells(), ...measured].map((one) => [rowOf(one) + one.fault, one]));
-  const result = { name: "gap_faults", machine: machineFacts(), cells: [...byKey.values()] };
-  writeFileSync(FILE, `${JSON.stringify(result, null, 2)}\n`);
-}
 
 function textOf({ trials, capMs }: Cell): string {
   const waitsMs = trials.map(({ longestMs }) => longestMs ?? Infinity);
@@ -29,8 +16,7 @@ function textOf({ trials, capMs }: Cell): string {
   return `${median} / ${longest} (${trials.length})${failed > 0 ? `, ${failed} failed` : ""}`;
 }
 
-export function printTable(): void {
-  const cells = savedCells();
+export function printTable(cells: readonly Cell[]): void {
   const print = (...texts: string[]) =>
     console.log(
       texts

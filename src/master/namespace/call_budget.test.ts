@@ -1,6 +1,6 @@
 /**
  * The steps that the leader takes for the most frequent calls. Raise a budget only knowingly: every
- * standby repeats the part that applies entries. `bench/calls.bench.ts` counts the rest.
+ * standby repeats the part that applies entries.
  * @module
  */
 import assert from "node:assert/strict";

@@ -1,0 +1,176 @@
+/**
+ * Renders the results of the README's bench, between `<!-- figures NAME -->` and `<!-- end -->` in
+ * the manual.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import type { Cell, Fault } from "../gap/trials.ts";
+import { figure, type machineFacts, percentile, tableOf } from "../harness.ts";
+import { PART_NAMES, type Part, resultPath } from "./parts.ts";
+
+export const FIGURE_PAGES = ["README.md", "docs/performance.md"];
+const ABSENT = "not measured";
+
+type Cost = { readonly seconds: number; readonly requests: number };
+export const STEPS = ["whole job", "first epoch", "later epoch", "checkpoint"] as const;
+export type TrainingRow = Cost & { readonly route: string; readonly step: (typeof STEPS)[number] };
+
+type Results = {
+  rollout: { rows: [read: string, seconds: number, copies: number][] };
+  training: { rows: TrainingRow[] };
+  spark: { rows: (Cost & { route: string })[] };
+  failover: { cells: Cell[] };
+  core: {
+    kernels: { name: string; wasmGBps: number; jsGBps: number }[];
+    results: { flavour: string; cpuMsPerGB: Record<string, { best: number; median: number }> }[];
+  };
+  alluxio: { rows: { system: string; work: string; cold: Cost & { fetchedPerRead: number } }[] };
+};
+type Conditions = { machine: ReturnType<typeof machineFacts>; busyPercentBefore?: number };
+
+const resultOf = <P extends Part>(part: P): Results[P] & Conditions =>
+  JSON.parse(readFileSync(resultPath(part), "utf8"));
+
+const tenths = (value: number) => figure(Math.round(10 * value) / 10);
+
+const costText = (cost: Cost | undefined) =>
+  cost === undefined ? ABSENT : `${tenths(cost.seconds)} s, ${figure(cost.requests)} requests`;
+
+const training = (step: TrainingRow["step"]) =>
+  ["rockpool-mount", "direct"].map((route) =>
+    costText(resultOf("training").rows.find((row) => row.route === route && row.step === step)),
+  );
+
+const spark = (route: string) =>
+  costText(resultOf("spark").rows.find((row) => row.route === route));
+
+function rollout(read: string): string {
+  const row = resultOf("rollout").rows.find(([name]) => name === read);
+  return row === undefined ? ABSENT : `${tenths(row[1])} s, fetches ${tenths(row[2])} × the model`;
+}
+
+function jobs(): string {
+  const build = (part: Part) => resultOf(part).machine.release;
+  const direct = rollout("cold model, no cache");
+  return tableOf(
+    ["job", "Rockpool", "no cache", "release"],
+    [
+      ["eight hosts read one model, cold", rollout("cold model, mount"), direct, build("rollout")],
+      ["… after `fs load`", rollout("loaded model, mount"), direct, ""],
+      [
+        "PyTorch: three epochs of 10,000 files, with checkpoints",
+        ...training("whole job"),
+        build("training"),
+      ],
+      ["… its first epoch", ...training("first epoch"), ""],
+      ["Spark writes 100 Parquet files", spark("rockpool"), spark("magic"), build("spark")],
+    ],
+  );
+}
+
+const coldReads = (work: string) =>
+  ["rockpool-java", "alluxio-java"].map(
+    (system) =>
+      resultOf("alluxio").rows.find((row) => row.system === system && row.work === work)?.cold ??
+      assert.fail(`The result lacks "${work}" of ${system}`),
+  );
+
+/** The median over the trials of a client's longest wait. */
+function waitOf({ trials }: Cell): number {
+  const waitsMs = trials.map((one) => (one.failures.length > 0 ? null : one.longestMs) ?? Infinity);
+  return percentile(waitsMs, 0.5) / 1000;
+}
+
+function slowestWait(fault: Fault): string {
+  const cells = resultOf("failover").cells.filter(
+    (cell) => cell.fault === fault && ["TypeScript", "mount", "S3"].includes(cell.client),
+  );
+  return tenths(Math.max(...cells.map(waitOf)));
+}
+
+function headlines(): string {
+  const seconds = coldReads("large").map((cold) => `${tenths(cold.seconds)} s`);
+  const fetched = coldReads("footers").map((cold) => `${tenths(cold.fetchedPerRead)} ×`);
+  return `- **Beside Alluxio 2.9.4**, its own client reads a cold file of 512 MiB in ${seconds.join(" instead of ")},
+  and partial reads fetch ${fetched.join(" their bytes instead of ")}. Release ${resultOf("alluxio").machine.release}.
+- **Failover:** mount, S3 API and library wait ${slowestWait("leader-killed")} s after \`kill -9\` of the leader, and
+  ${slowestWait("leader-frozen")} s when it goes silent. Release ${resultOf("failover").machine.release}.`;
+}
+
+function conditions(): string {
+  const rows = PART_NAMES.map((part) => {
+    const { machine, busyPercentBefore: busy } = resultOf(part);
+    return [
+      `\`${part}\``,
+      `${machine.release}, \`${machine.commit}\``,
+      `${machine.cpuCount} × ${machine.cpu}, Node ${machine.node}`,
+      busy === undefined ? ABSENT : `${busy} %`,
+      tenths(machine.loadAverage[0] ?? Number.NaN),
+    ];
+  });
+  return tableOf(["part", "build", "machine", "CPU in use before", "load, with the bench"], rows);
+}
+
+function alluxio(): string {
+  const works = {
+    large: "read 512 MiB",
+    footers: "footer and 1 MiB of 24 files of 128 MiB",
+    tree: "list 300 folders, 3,000 files",
+  };
+  const rows = Object.entries(works).map(([work, name]) => [
+    name,
+    ...coldReads(work).map(costText),
+  ]);
+  return tableOf(["nothing is cached", "Rockpool", "Alluxio 2.9.4"], rows);
+}
+
+function core(): string {
+  const { results, kernels } = resultOf("core");
+  const ways = Object.keys(results[0]?.cpuMsPerGB ?? {}).map((way) => [
+    way,
+    ...results.map(({ cpuMsPerGB: { [way]: ms } }) =>
+      ms === undefined ? ABSENT : `${figure(ms.best)} / ${figure(ms.median)}`,
+    ),
+  ]);
+  const flavours = results.map(({ flavour }) => `\`${flavour}\``);
+  const speeds = kernels.map(({ name, wasmGBps, jsGBps }) => [name, wasmGBps, jsGBps]);
+  return [
+    tableOf(["CPU for a GB in ms, best / median", ...flavours], ways),
+    tableOf(["kernel, GB/s, best", "`wasm`", "`js`"], speeds),
+  ].join("\n\n");
+}
+
+const BLOCKS: Readonly<Record<string, () => string>> = {
+  jobs,
+  headlines,
+  conditions,
+  alluxio,
+  core,
+  training: () =>
+    tableOf(
+      ["", "Rockpool", "no cache"],
+      STEPS.map((step) => [step, ...training(step)]),
+    ),
+  spark: () =>
+    tableOf(
+      ["route", "job"],
+      [
+        ["Rockpool", spark("rockpool")],
+        ["Rockpool with negative caching", spark("negative-cache")],
+        ["`s3a://`, magic committer", spark("magic")],
+        ["local disk", spark("disk")],
+      ],
+    ),
+};
+
+export function withFigures(page: string): string {
+  return page.replace(/(<!-- figures (\w+) -->).*?(?=<!-- end -->)/gs, (_, marker, name) => {
+    const render = BLOCKS[name] ?? assert.fail(`No figures are called ${name}`);
+    return `${marker}\n\n${render()}\n\n`;
+  });
+}
+
+export function writeFigures(): void {
+  for (const path of FIGURE_PAGES) writeFileSync(path, withFigures(readFileSync(path, "utf8")));
+}
