@@ -32,6 +32,27 @@ groups:
         annotations:
           summary: "{{ $value }} blocks are neither on a live worker nor in an under store"
 
+      - alert: RockpoolWorkerLinkFault
+        expr: (Rockpool_WorkerLinkFault == 1) and on(instance) Master_RoleId == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The worker {{ $labels.worker }} sends much slower than the others"
+
+      - alert: RockpoolWorkerStoreFault
+        expr: (Rockpool_WorkerStoreFault == 1) and on(instance) Master_RoleId == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The worker {{ $labels.worker }} cannot reach an under store that others can"
+
+      - alert: RockpoolWorkerDiskFault
+        expr: (Rockpool_WorkerDiskFault == 1) and on(instance) Master_RoleId == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The worker {{ $labels.worker }} has a full or failed cache disk"
+
       - alert: RockpoolStoreDown
         expr: (Rockpool_StoreUp == 0) and on(instance) Master_RoleId == 1
         for: 1m

@@ -83,6 +83,7 @@ const substitutes = {
 
 /** Limits of the product, lowered so that small files and short waits stand for large and long ones. */
 const SCALED = [
+  ["src/worker/health/link_probe.ts", "REPLY_BYTES_MAX", 256],
   ["src/common/staging.ts", "INLINE_BYTES_MAX", 1024],
   ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],

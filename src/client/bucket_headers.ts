@@ -51,7 +51,7 @@ export class BucketHeaders {
     request: QInit,
   ): Promise<S> {
     const { workers, liveness, workerPort } = this.#context;
-    const live = liveness.responsive((await workers.list(null)).filter(({ isLive }) => isLive));
+    const live = liveness.responsive((await workers.owners(null)).filter(({ isLive }) => isLive));
     let failure = new RockpoolError("UNAVAILABLE", "No worker can ask the bucket", "Start one");
     for (const { address } of byOwnership(request.blockId, live).slice(0, WORKERS_MAX))
       try {

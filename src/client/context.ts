@@ -8,6 +8,8 @@ import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
+import { preferHealthy } from "../common/worker_faults.ts";
+import { Ejections } from "../rpc/ejections.ts";
 import type { RetryListener } from "../rpc/master_channel.ts";
 import type { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import type { Random } from "../world/ports.ts";
@@ -15,7 +17,7 @@ import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, Patience } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
-import type { Locality, WorkerView } from "./workers/block_policy.ts";
+import { addressKey, type Locality, type WorkerView } from "./workers/block_policy.ts";
 import type { ReplayMemory } from "./write/replay_memory.ts";
 
 export const DEFAULT_PATIENCE: Patience = {
@@ -74,6 +76,10 @@ const SHORT_LIST_AGE_MAX_MS = 1000;
 
 /** The cluster's workers. The list is fetched again when it is old or was wrong. */
 export class WorkerDirectory {
+  readonly ejections = new Ejections({
+    report: (workerIds) => this.#master.reportWaits(workerIds),
+    refresh: () => this.#pending ?? this.#read(),
+  });
   readonly #master: MasterClient;
   #list: readonly WorkerView[] = [];
   #pending: Promise<readonly WorkerView[]> | null = null;
@@ -102,11 +108,24 @@ export class WorkerDirectory {
     return this.#pending;
   }
 
+  /** The workers that own blocks. */
+  async owners(signal: Signal): Promise<readonly WorkerView[]> {
+    return preferHealthy(await this.list(signal));
+  }
+
   async #read(): Promise<readonly WorkerView[]> {
     const askedMs = performance.now();
     try {
       const all = await this.#master.workers(null);
       this.#list = all.filter(({ address }) => this.#isWanted(address));
+      this.ejections.set(
+        new Map(
+          all.map(({ id, address, ejection }) => [
+            addressKey(address),
+            { id, host: address.host, ejection },
+          ]),
+        ),
+      );
       this.#readAtMs = askedMs;
       return this.#list;
     } finally {

@@ -5,6 +5,7 @@
 
 import type { PersistenceState, WorkerNetAddress } from "../common/file_facts.ts";
 import { storedRevisionIn } from "../common/revisions.ts";
+import { ejectionFromWire } from "../common/worker_faults.ts";
 import type { WorkerInfo } from "../proto/gen/block_master.ts";
 import type {
   NetAddress,
@@ -157,6 +158,7 @@ export function workerStatusOf(wire: WorkerInfo): WorkerStatus {
     state,
     lastContactSeconds: wire.lastContactSec ?? 0,
     startedMs: wire.startTimeMs ?? 0,
+    ...ejectionFromWire(wire.ejection),
     ...(wire.placementId !== undefined && { placementId: wire.placementId }),
     capacityBytes: wire.capacityBytes ?? 0,
     usedBytes: wire.usedBytes ?? 0,

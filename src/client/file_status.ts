@@ -2,6 +2,7 @@
  * The masters' status of a file or directory, in this library's types.
  * @module
  */
+
 import type {
   FileFacts,
   TtlAction as MasterTtlAction,
@@ -9,6 +10,7 @@ import type {
   WorkerNetAddress,
 } from "../common/file_facts.ts";
 import type { PosixFacts } from "../common/posix.ts";
+import type { FaultCause } from "../common/worker_faults.ts";
 
 export type TtlAction = MasterTtlAction;
 
@@ -92,6 +94,8 @@ export type WorkerStatus = {
   readonly startedMs: number;
   /** The id by which it owns blocks. It stays with its disks, while `id` follows its address. */
   readonly placementId?: bigint;
+  /** Set while it is ejected as degraded. */
+  readonly ejection?: FaultCause;
   readonly capacityBytes: number;
   readonly usedBytes: number;
   readonly capacityBytesOnTiers: ReadonlyMap<string, number>;

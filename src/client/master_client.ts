@@ -30,7 +30,7 @@ import {
   MetaMasterClientService,
   MetaMasterConfigurationService,
 } from "../proto/gen/meta_master.ts";
-import { ConfigurationAdmin } from "../proto/gen/rockpool_internal.ts";
+import { ConfigurationAdmin, WorkerOutliers } from "../proto/gen/rockpool_internal.ts";
 import type { MethodShape } from "../rpc/service.ts";
 import { aclEntryToWire } from "../rpc/wire_acl.ts";
 import { bitsToWire, modeToWire } from "../rpc/wire_mode.ts";
@@ -556,8 +556,18 @@ export class MasterClient {
   }
 
   async workers(signal: Signal): Promise<readonly WorkerStatus[]> {
-    const { workerInfos } = await this.#port.unary(BLOCKS.GetWorkerInfoList, {}, signal);
+    const { workerInfos } = await this.#port.unary(
+      BLOCKS.GetWorkerInfoList,
+      { includesEjected: true },
+      signal,
+    );
     return workerInfos.map(workerStatusOf);
+  }
+
+  /** @returns the digest of the ejections */
+  async reportWaits(workerIds: readonly bigint[]): Promise<string | undefined> {
+    const { ReportWaits } = WorkerOutliers.methods;
+    return (await this.#port.unary(ReportWaits, { workerIds }, null)).ejectionDigest;
   }
 
   /** Live and lost workers. */

@@ -274,6 +274,15 @@ export const MasterKeys = {
     doc: "A worker that is silent for this long is lost",
     aliases: ["alluxio.master.worker.timeout.ms"],
   }),
+  workerEjectionMaxPercent: keySpec(
+    "rockpool.master.worker.ejection.max.percent",
+    integer({ min: 0, max: 100 }),
+    "20",
+    {
+      scope: "MASTER",
+      doc: "Share of the workers that may be ejected as degraded, but at least one; 0: they are only reported",
+    },
+  ),
   lostWorkerDetectionInterval: keySpec(
     "alluxio.master.lost.worker.detection.interval",
     POSITIVE_DURATION,

@@ -417,11 +417,7 @@ async function secure(open: OpenOptions, context: LocalContext): Promise<number>
 
 const ASK_TIMEOUT_MS = 1000;
 
-async function statusLine(
-  cluster: LocalCluster,
-  node: LocalNode,
-  urlOf: WebUrlOf,
-): Promise<string> {
+async function statusOf(cluster: LocalCluster, node: LocalNode, urlOf: WebUrlOf) {
   const identity = runningIdentity(cluster, node);
   const health = identity === null ? null : await askHealth(node, ASK_TIMEOUT_MS);
   const role =
@@ -436,21 +432,27 @@ async function statusLine(
           : "not ready";
   const name = `${node.kind} ${node.number}`.padEnd(10);
   const pid = String(identity?.pid ?? "-").padEnd(8);
-  return `${name}${state.padEnd(11)}pid ${pid} RPC ${HOST}:${node.rpcPort}  ${urlOf(node)}`;
+  const line = `${name}${state.padEnd(11)}pid ${pid} RPC ${HOST}:${node.rpcPort}  ${urlOf(node)}`;
+  return { line, degradedWorkers: (health?.isServing && health.degradedWorkers) || [] };
 }
 
-/** Returns 0 when all processes run and serve, otherwise 1. */
+/** Returns 0 when all processes run and serve, and no worker is degraded; otherwise 1. */
 async function status(dir: string, context: LocalContext): Promise<number> {
   const cluster = existingCluster(context, dir);
   context.say(`Cluster in ${cluster.dir}`);
   const urlOf = webUrls(cluster);
-  const lines = await Promise.all(cluster.nodes.map((node) => statusLine(cluster, node, urlOf)));
+  const all = await Promise.all(cluster.nodes.map((node) => statusOf(cluster, node, urlOf)));
+  const lines = all.map(({ line }) => line);
+  for (const text of all.flatMap(({ degradedWorkers }) => degradedWorkers))
+    lines.push(
+      `${"worker".padEnd(10)}${"degraded".padEnd(11)}${text}; see bin/rockpool info report`,
+    );
   for (const folder of await deadMounts(cluster.dir))
     lines.push(`${"mount".padEnd(10)}${"down".padEnd(11)}${folder}: mount it again`);
   for (const line of lines) context.say(line);
   for (const { kind, identity } of runningGateways(cluster.dir))
     context.say(`${kind.padEnd(10)}${"running".padEnd(11)}pid ${identity.pid}`);
-  return lines.some((line) => /\b(down|no answer|not ready)\b/.test(line)) ? 1 : 0;
+  return lines.some((line) => /\b(down|no answer|not ready|degraded)\b/.test(line)) ? 1 : 0;
 }
 
 /**

@@ -15,6 +15,8 @@ export type Health = {
   readonly isServing: boolean;
   /** host:port of the leader's RPC port, if the process knows it. */
   readonly leader: string | null;
+  /** Address and cause of each, from a master. */
+  readonly degradedWorkers?: readonly string[];
 };
 
 const REPLY_BYTES_MAX = 64 * 1024;
@@ -29,7 +31,9 @@ function parseHealth(status: number, text: string): Health | null {
     const value: unknown = JSON.parse(text);
     if (typeof value !== "object" || value === null) return null;
     const reply = value as Record<string, unknown>; // any property of an object may be read
+    const degraded = reply["degradedWorkers"];
     return {
+      ...(Array.isArray(degraded) && { degradedWorkers: degraded.map(String) }),
       isHealthy: status === 200,
       role: textField(reply, "role") ?? "unknown",
       isServing: reply["isServing"] === true,

@@ -78,10 +78,19 @@ export class WorkerLiveness<Address> {
     work: Promise<T>,
     mayLeave: () => boolean | Promise<boolean> = () => true,
   ): Promise<T> {
+    return this.unlessLeft(address, work, () => this.check(address) && mayLeave());
+  }
+
+  /** The same for any reason. @param isLeft asked at each check */
+  unlessLeft<T>(
+    address: Address,
+    work: Promise<T>,
+    isLeft: () => boolean | Promise<boolean>,
+  ): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     return new Promise<T>((resolve, reject) => {
       timer = setInterval(async () => {
-        if (this.check(address) && (await mayLeave()))
+        if (await isLeft())
           reject(
             new RockpoolError("UNAVAILABLE", `Worker ${this.#keyOf(address)} does not answer`),
           );

@@ -3,11 +3,21 @@
  * `info report`, `doctor` and the metrics all show this one document.
  * @module
  */
+import type { FaultCause } from "../common/worker_faults.ts";
 
 export type Problem = {
   readonly severity: "error" | "warning";
   readonly text: string;
   readonly remedy: string;
+};
+
+/** One fault of a worker that answers. */
+export type DegradedWorker = {
+  /** Its RPC address. */
+  readonly worker: string;
+  readonly cause: FaultCause;
+  readonly text: string;
+  readonly isEjected: boolean;
 };
 
 export type CacheUse = {
@@ -52,6 +62,8 @@ export type HotDirectory = { readonly path: string; readonly readBytes: number }
 export type HealthReport = {
   /** Errors first. */
   readonly problems: readonly Problem[];
+  /** Each is among the problems, too. Older masters leave it out. */
+  readonly degradedWorkers?: readonly DegradedWorker[];
   readonly cache: CacheUse;
   /**
    * Requests to stores beyond one for each miss: listings, lookups, prefetches and loads. Older

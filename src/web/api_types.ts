@@ -4,6 +4,7 @@
  * Only types, shared with the pages. Ids are strings, since JavaScript numbers cannot hold 64 bits.
  * @module
  */
+import type { DegradedWorker } from "../telemetry/health_report.ts";
 export type Leader = {
   /** host:port of its RPC port. */
   readonly rpc: string;
@@ -38,6 +39,8 @@ export type WorkerSummary = {
   readonly rpc: string;
   readonly web: string;
   readonly state: "live" | "lost" | "decommissioned";
+  /** Its gravest fault. */
+  readonly fault?: DegradedWorker;
   readonly sinceContactMs: number;
   readonly startedMs: number;
   readonly tiers: readonly TierStatus[];

@@ -7,8 +7,10 @@
  * leader for all others.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { formatSize } from "../common/units.ts";
+import { FAULT_NAMES } from "../common/worker_faults.ts";
 import type {
   FileEntry,
   MasterStatus,
@@ -52,6 +54,7 @@ import {
 } from "./shapes.ts";
 import type { MasterSource } from "./sources.ts";
 
+const DEGRADED_SHOWN_MAX = 100;
 const API = "/api/v1/master/";
 /** Maximum number of file transfers at once, in both directions. */
 const STREAMS_MAX = 16;
@@ -66,12 +69,17 @@ export function masterCanServe(
 function health(status: MasterStatus): WebReply {
   const { role, isServing, term, leader } = status;
   const isFit = masterCanServe(status);
+  // Anybody may ask, so this tells no more than the metrics.
+  const degradedWorkers = status.workers
+    .flatMap(({ rpc, fault }) => (fault === undefined ? [] : `${rpc}: ${FAULT_NAMES[fault.cause]}`))
+    .slice(0, DEGRADED_SHOWN_MAX);
   const body = {
     status: isFit ? "ok" : "unavailable",
     role,
     isServing,
     term,
     leader: leader?.rpc ?? null,
+    ...(degradedWorkers.length > 0 && { degradedWorkers }),
   };
   return json(body, isFit ? 200 : 503);
 }

@@ -35,6 +35,8 @@ import { WorkerCounters } from "./api/worker_api.ts";
 import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
+import { LinkMeter } from "./health/link_meter.ts";
+import { StalledReads } from "./health/stalled_reads.ts";
 import { Committer } from "./masters/committer.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
@@ -230,14 +232,21 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
       counters.blocksCached++;
       counters.bytesCached += event.lengthBytes;
     }
+    if (event.kind === "directoryRestored") {
+      unlocks.push(lockFolders([event.path]));
+      running?.noteRestored(event.path);
+    }
     deps.onEvent(event);
   };
   let running: Running | null = null;
-  let unlock = () => {};
+  const unlocks: (() => void)[] = [];
+  const unlock = () => {
+    for (const one of unlocks.splice(0)) one();
+  };
   return {
     async start() {
       invariant(running === null, "a worker is started once");
-      unlock = lockFolders(foldersOf(options));
+      unlocks.push(lockFolders(foldersOf(options)));
       running = await open(options, deps, counters, onEvent).catch((error: unknown) => {
         unlock();
         throw error;
@@ -264,6 +273,8 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
 
 type Running = {
   readonly rpcPort: number;
+  /** Writes this worker's own files into a folder that may have been emptied. */
+  noteRestored(folder: string): void;
   status(): WorkerStatus;
   blocks(): readonly { readonly id: BlockId; readonly lengthBytes: number }[];
   openBlock(blockId: BlockId): Promise<VerifiedBlock | null>;
@@ -367,13 +378,15 @@ async function open(
     alluxioRouting: alluxioRoutingOf(options),
     layoutOf: (id) => storeFiles.layoutOf(id),
   });
+  const stalledReads = new StalledReads(clock);
+  const { ejections } = members;
   const fetcher = new Fetcher({
     store,
     clock,
     timers,
     onEvent,
     limits: options.fetch,
-    sources: new Sources({ ...shared, leader, timers, self, isOwn }),
+    sources: new Sources({ ...shared, leader, timers, self, isOwn, ejections, stalledReads }),
     nextOf: (block) => router.next(block),
     commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
   });
@@ -420,7 +433,15 @@ async function open(
     isDecommissioned: () => standing.isDecommissioned,
   });
   server.addService(
-    workerPeersTable({ store, fetcher, members, clock, isLeaving: isDecommissioned }),
+    workerPeersTable({
+      store,
+      fetcher,
+      members,
+      peers,
+      clock,
+      timers,
+      isLeaving: isDecommissioned,
+    }),
   );
   const place = () => ({
     host: address.host ?? "",
@@ -443,8 +464,18 @@ async function open(
     ...fileMetrics(reads.window()),
     ...(deps.storeMetrics?.() ?? []),
   ];
+  const link = new LinkMeter(clock);
+  void link.findDevice(self().host);
+  const condition = () => ({
+    diskFaults: store.health.faults,
+    canCache: store.health.canCache,
+    stalledReads: stalledReads.places(),
+    openReadCount: counters.readsActive,
+    linkBytesPerSecond: link.bytesPerSecond(),
+  });
+  const placementId = new PlacementId(foldersOf(options));
   sync = syncWith(
-    { ...options, metrics, isDecommissioned, placementId: new PlacementId(foldersOf(options)) },
+    { ...options, metrics, isDecommissioned, placementId, condition },
     { leader, store, home, world, onEvent },
     address,
   );
@@ -460,6 +491,7 @@ async function open(
   void store.recovery.done.then(() => {
     foundBlocks.start();
     store.missing.start();
+    store.health.start();
   });
   masters.listen(sync);
   return {
@@ -478,6 +510,10 @@ async function open(
     }),
     drain: (signal) => drain.run(signal).then(() => handover.beforeStop(signal)),
     holderOf: (hash) => holders.find(hash),
+    noteRestored(folder) {
+      home.noteRestored();
+      void Promise.allSettled([placementId.writeTo(folder), standing.noteRestored()]);
+    },
     openBlock(blockId) {
       const onRead = (lengthBytes: number) => {
         counters.bytesReadLocal += lengthBytes;
@@ -515,7 +551,8 @@ function alluxioRoutingOf({ fetch }: WorkerOptions): Routing {
 }
 
 function syncWith(
-  options: WorkerOptions & Pick<MasterLinkOptions, "metrics" | "isDecommissioned" | "placementId">,
+  options: WorkerOptions &
+    Pick<MasterLinkOptions, "metrics" | "isDecommissioned" | "placementId" | "condition">,
   deps: {
     readonly leader: Leader;
     readonly store: BlockStore;

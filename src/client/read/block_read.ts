@@ -6,9 +6,9 @@
  * A worker sends chunks ahead, up to the window of its connection, so a slow reader is not flooded.
  * If a worker fails, stalls or ends early, the next one continues at the same byte.
  *
- * Reads are hedged. When a worker goes silent, the next source is asked, too: another replica, or
- * the under store through another worker. When it is only slow, another replica is asked, once, and
- * the under store is spared. The first to deliver goes on.
+ * Reads are hedged. When a worker goes silent or is ejected, the next source is asked, too: another
+ * replica, or the under store through another worker. When it is only slow, another replica is
+ * asked, once, and the under store is spared. The first to deliver goes on.
  * @module
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
@@ -261,7 +261,7 @@ export class BlockReader {
    */
   async readAll(): Promise<Uint8Array[]> {
     this.#known = await this.#sources(false);
-    const [source, second] = this.#context.liveness.responsive(this.#known);
+    const [source, second] = this.#promising(this.#known);
     const isHedged = second?.isHolder === true && source?.routing !== Routing.COPY;
     if (this.#file.isLeased === true && source !== undefined && !isHedged)
       try {
@@ -282,7 +282,26 @@ export class BlockReader {
     const reading = opening.then((call) =>
       shortRange(call, { request, from: addressKey(address) }),
     );
-    return liveness.unlessSilent(address, reading);
+    return liveness.unlessLeft(address, reading, () => this.#isStalled(source));
+  }
+
+  /** A replica on this host does not cross the link. */
+  #isAvoided(source: ReadSource): boolean {
+    const { isHolder, isLocal } = source;
+    return (
+      !(isHolder && isLocal) && this.#context.workers.ejections.avoids(keyOf(source), isHolder)
+    );
+  }
+
+  #promising(sources: readonly Source[]): Source[] {
+    return this.#context.liveness.responsive(sources).filter((one) => !this.#isAvoided(one));
+  }
+
+  /** Called while a stream waits. @returns whether it is unlikely to deliver soon */
+  #isStalled(source: Source): boolean {
+    const { liveness, workers } = this.#context;
+    workers.ejections.noteWait(keyOf(source));
+    return liveness.check(source.address) || this.#isAvoided(source);
   }
 
   get #isDone(): boolean {
@@ -318,7 +337,7 @@ export class BlockReader {
   #open(streams: HedgedRead<OpenedSource>, sources: readonly Source[]): boolean {
     const used = new Set([...this.#failed, ...streams.sources.map(keyOf)]);
     const unused = sources.filter((one) => !used.has(keyOf(one)));
-    const source = this.#context.liveness.responsive(unused)[0] ?? unused[0];
+    const source = this.#promising(unused)[0] ?? unused[0];
     if (source === undefined) return false;
     const { startBytes, lengthBytes } = this.#range;
     const restBytes = lengthBytes - this.#doneBytes;
@@ -345,16 +364,15 @@ export class BlockReader {
 
   /** Opens one more stream if the open ones are unlikely to deliver soon. */
   #hedge(streams: HedgedRead<OpenedSource>): void {
-    const { liveness } = this.#context;
-    const areSilent = streams.sources.every(({ address }) => liveness.check(address));
+    const areStalled = streams.sources.every((source) => this.#isStalled(source));
     if (this.#isDone) {
-      if (areSilent) streams.close();
-    } else if (areSilent) {
+      if (areStalled) streams.close();
+    } else if (areStalled) {
       if (!this.#open(streams, this.#known)) void this.#lookForMore();
     } else if (!this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS) {
       // A relay shares this host's link, and chooses among the peers by itself.
       if (streams.sources.some(isRelay)) return;
-      const holders = this.#known.filter(({ isHolder }) => isHolder);
+      const holders = this.#known.filter((one) => one.isHolder && !this.#isAvoided(one));
       this.#hasHedgedSlow = this.#open(streams, holders);
     }
   }
@@ -421,10 +439,13 @@ export class BlockReader {
     this.#isRestarting ||= now?.isRestarting === true;
     this.#hasHope ||= this.#isRestarting;
     const isInUfs = this.#ufs !== undefined;
-    const all = isInUfs ? await workers.list(this.#signal) : [];
-    const sources = readSources(
+    const all = isInUfs ? await workers.owners(this.#signal) : [];
+    const found = readSources(
       { id, holders: locations.map((location) => location.address) },
       { workers: all, here, isInUfs, random },
+    );
+    const sources = found.toSorted(
+      (a, b) => Number(this.#isAvoided(a)) - Number(this.#isAvoided(b)),
     );
     const needsNoPeer = all.length === 1 && locations.length > 0;
     const isRouted = isInUfs && !needsNoPeer && !isRefresh && this.#lastFailure === null;

@@ -91,7 +91,7 @@ export class BatchLoader {
   /** @returns the ids of the blocks that their owners have now */
   async #send(all: readonly PrefetchedBlockInit[]): Promise<ReadonlySet<bigint>> {
     const { context, signal } = this.#parts;
-    const batches = byOwner(all, await context.workers.list(signal));
+    const batches = byOwner(all, await context.workers.owners(signal));
     const calls = batches.map(async ([worker, blocks]) => {
       const answer = await context.workerPort
         .unary(

@@ -45,7 +45,7 @@ export async function loadFile(
 ): Promise<LoadOutcome> {
   if (!file.isCompleted) return "incomplete";
   const { here } = context;
-  const all = await context.workers.list(signal);
+  const all = await context.workers.owners(signal);
   const workers = isLocalWanted ? all.filter(({ address }) => isLocal(address, here)) : all;
   if (isLocalWanted && workers.length === 0)
     throw new RockpoolError(

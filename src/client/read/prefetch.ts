@@ -97,7 +97,7 @@ export async function prefetch(
       return ufs === undefined ? [] : { blockId: id, ufs };
     }),
   );
-  const calls = byOwner(all, await context.workers.list(null)).map(([{ address }, blocks]) =>
+  const calls = byOwner(all, await context.workers.owners(null)).map(([{ address }, blocks]) =>
     context.workerPort.unary(address, BlockPrefetch.methods.Prefetch, { blocks }, CALL_MS),
   );
   await Promise.all(calls);

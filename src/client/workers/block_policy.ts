@@ -7,9 +7,10 @@
 
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { byOwnership } from "../../common/placement.ts";
+import { type Ejectable, preferHealthy } from "../../common/worker_faults.ts";
 import type { Random } from "../../world/ports.ts";
 
-export type WorkerView = {
+export type WorkerView = Ejectable & {
   readonly id: bigint;
   /** The id by which it owns blocks. Workers without one do not relay reads. */
   readonly placementId?: bigint;
@@ -54,7 +55,8 @@ function shuffled<T>(items: readonly T[], random: Random): T[] {
 }
 
 /**
- * The worker for a new block: a local one with enough storage, else any other.
+ * The worker for a new block: a local one with enough storage, else any other. An ejected one is
+ * the last choice.
  * @param failed keys of workers that this writer found dead or full
  * @returns null when no live worker's storage is as large as a block
  */
@@ -67,12 +69,13 @@ export function workerForWrite(
     readonly random: Random;
   },
 ): WorkerView | null {
-  const able = workers.filter(
+  const fitting = workers.filter(
     (worker) =>
       worker.isLive &&
       worker.capacityBytes >= need.blockSizeBytes &&
       !need.failed.has(addressKey(worker.address)),
   );
+  const able = preferHealthy(fitting);
   const local = able.filter((worker) => isLocal(worker.address, here));
   return pick(local.length > 0 ? local : able, need.random);
 }

@@ -16,6 +16,7 @@ import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
 import type {
   Backlog,
+  DegradedWorker,
   HealthReport,
   HotDirectory,
   StoreHealth,
@@ -107,6 +108,10 @@ export class MasterHealth {
     return readOr([], () => (view.isInitialized() ? view.mounts().rows : []));
   }
 
+  degradedWorkers(): readonly DegradedWorker[] {
+    return this.#parts.workerHealth.degraded();
+  }
+
   backlog(): Backlog {
     const { fileCount, bytes, oldestMs } = this.#backlog;
     return { fileCount, bytes, oldestAgeMs: Math.max(0, this.#world.clock.wallMs() - oldestMs) };
@@ -133,7 +138,9 @@ export class MasterHealth {
     const { persists, namespace } = this.#parts;
     const stores = this.mounts().map((mount) => this.#healthOf(mount));
     const backlog = this.backlog();
+    const degradedWorkers = this.degradedWorkers();
     const problems = problemsOf({
+      degradedWorkers,
       stores,
       backlog,
       journalWarnings,
@@ -150,6 +157,7 @@ export class MasterHealth {
     });
     return {
       problems,
+      degradedWorkers,
       cache: this.activity.cacheUse(),
       addedRequests: this.activity.addedRequests(),
       backlog,

@@ -2,8 +2,10 @@
  * The health report as metrics.
  * @module
  */
+
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
+import type { DegradedWorker } from "../../telemetry/health_report.ts";
 import type { Family, Reading } from "../../telemetry/metrics.ts";
 import type { DaemonContext } from "../daemon.ts";
 import type { MasterHealth } from "./health.ts";
@@ -54,7 +56,45 @@ export function healthFamilies(health: MasterHealth, { live }: DaemonContext): r
   // Metrics need no login, so they name directories only where the pages need none either.
   const arePathsPublic = () =>
     live.get(CommonKeys.webFileInfoEnabled) && !live.get(SecurityKeys.webLoginEnabled);
+  const byWorker = (
+    name: string,
+    help: string,
+    isMeant: (one: DegradedWorker) => boolean,
+  ): Family => ({
+    name,
+    help,
+    kind: "gauge",
+    label: "worker",
+    read: () => [
+      ...new Map(
+        health
+          .degradedWorkers()
+          .filter(isMeant)
+          .map(({ worker }) => [worker, 1]),
+      ),
+    ],
+  });
   return [
+    byWorker(
+      "Rockpool.WorkerLinkFault",
+      "1 for a worker that is much slower than the others",
+      ({ cause }) => cause === "link",
+    ),
+    byWorker(
+      "Rockpool.WorkerStoreFault",
+      "1 for a worker that cannot reach a store that others can",
+      ({ cause }) => cause === "store",
+    ),
+    byWorker(
+      "Rockpool.WorkerDiskFault",
+      "1 for a worker with a full or failed cache disk",
+      ({ cause }) => cause === "disk",
+    ),
+    byWorker(
+      "Rockpool.WorkerEjected",
+      "1 for a worker that is ejected",
+      ({ isEjected }) => isEjected,
+    ),
     byMount(
       "gauge",
       "Rockpool.StoreUp",

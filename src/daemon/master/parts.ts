@@ -2,6 +2,7 @@
  * Creates the parts of a master in the order of their dependencies, without starting them.
  * @module
  */
+
 import type { BlockId } from "../../common/ids.ts";
 import { rootUnderStore } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
@@ -36,6 +37,7 @@ import {
   createBlockMaster,
   type SoftBlockMaster,
 } from "../../master/workers/block_master.ts";
+import { WorkerHealth } from "../../master/workers/health/worker_health.ts";
 import { WorkerControlClient } from "../../master/workers/worker_control.ts";
 import type { StoreMeters } from "../../ufs/store_meter.ts";
 import { type DaemonContext, machineName, processCredentials, processUser } from "../daemon.ts";
@@ -62,6 +64,7 @@ export type MasterParts = {
   readonly namespace: NamespaceServices;
   readonly blocks: SoftBlockMaster;
   readonly persists: PersistScheduler;
+  readonly workerHealth: WorkerHealth;
   readonly copies: ReplicationKeeper;
   readonly loadJobs: LoadJobs;
   readonly tokens: LoginTokens;
@@ -87,8 +90,10 @@ function createPersists(
   namespace: NamespaceServices,
   blocks: SoftBlockMaster,
   control: WorkerControlClient,
+  health: WorkerHealth,
 ): PersistScheduler {
   return new PersistScheduler({
+    health,
     queue: namespace.persistQueue,
     blocks,
     control,
@@ -214,10 +219,12 @@ function createBlocks(
   namespace: NamespaceServices,
   journal: ReplicatedJournal<ApplyResult>,
   late: LateParts,
+  health: WorkerHealth,
 ): SoftBlockMaster {
   const tellOfBlocks = telemetry.listen<BlockMasterEvent>("blocks");
   return createBlockMaster({
     namespace: namespace.blockNamespace,
+    ejectionOf: (workerId) => health.ejectionOf(workerId),
     isServing: () => journal.isServing(),
     clock: world.clock,
     options: {
@@ -231,8 +238,31 @@ function createBlocks(
     },
     onEvent(event) {
       tellOfBlocks(event);
+      if (event.kind === "workerRegistered") health.reset(event.workerId);
       if (event.kind === "workerLost") late.copies?.workerLost();
     },
+  });
+}
+
+function createWorkerHealth(
+  { live, telemetry, world }: DaemonContext,
+  journal: ReplicatedJournal<ApplyResult>,
+  late: LateParts,
+  calls: WorkerControlClient,
+): WorkerHealth {
+  return new WorkerHealth({
+    calls,
+    world,
+    workers: () => late.blocks?.workers() ?? [],
+    isServing: () => journal.isServing(),
+    limits: () => ({
+      percentMax: live.get(MasterKeys.workerEjectionMaxPercent),
+      replicaCount: Math.max(
+        live.get(UserKeys.replicationMin),
+        live.get(UserKeys.replicationDurable),
+      ),
+    }),
+    onEvent: telemetry.listen("health", { workerEjected: "warn" }),
   });
 }
 
@@ -262,9 +292,10 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const journal = openJournal(context, place, state, condition, journalTimes);
   const control = new WorkerControlClient(processCredentials(configuration));
   const namespace = createNamespace(context, options, journal, state, late, control);
-  const blocks = createBlocks(context, namespace, journal, late);
+  const workerHealth = createWorkerHealth(context, journal, late, control);
+  const blocks = createBlocks(context, namespace, journal, late, workerHealth);
   late.blocks = blocks;
-  const persists = createPersists(context, namespace, blocks, control);
+  const persists = createPersists(context, namespace, blocks, control, workerHealth);
   const slots = new WorkerSlots();
   const copies = createCopies(context, state, blocks, control, slots);
   late.copies = copies;
@@ -312,6 +343,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
     ...{ tokens, quotas, principals, groups, admin, condition, backups, restore, isServing },
     configuration: reported,
     journalTimes,
+    workerHealth,
     storeMeters: options.storeMeters,
   };
 }

@@ -118,6 +118,7 @@ function servicePorts(
     metrics: () => new Map(readings.map((reading) => [reading.name, since(reading)])),
     secrets: mountSecrets(context.configuration),
     workerMetrics: watch.workerMetrics,
+    workerHealth: parts.workerHealth,
     health: {
       noteWorker: (workerId, metrics) => watch.health.noteWorker(workerId, metrics),
       noteClient: (metrics) => watch.health.noteClient(metrics),

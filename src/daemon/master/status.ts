@@ -76,7 +76,7 @@ export class MasterStatusPage {
       journalRoom: admin.roomSeen,
       journalWarnings: this.#journalWarnings(),
       members,
-      workers: this.#parts.blocks.workers().map((worker) => this.#worker(worker)),
+      workers: this.#workers(),
       mounts: this.#mounts(),
       rootSpace,
       census: this.#watch?.census.result ?? NO_CENSUS,
@@ -154,6 +154,16 @@ export class MasterStatusPage {
           : formatHostPort(rpc),
       web: web === undefined ? webHere : formatHostPort(web),
     };
+  }
+
+  #workers(): readonly WorkerSummary[] {
+    const { blocks, workerHealth } = this.#parts;
+    const faults = workerHealth.degraded();
+    return blocks.workers().map((info) => {
+      const summary = this.#worker(info);
+      const fault = faults.find(({ worker }) => worker === summary.rpc);
+      return fault === undefined ? summary : { ...summary, fault };
+    });
   }
 
   #worker(worker: WorkerInfo): WorkerSummary {

@@ -3,12 +3,22 @@
  * @module
  */
 import { formatSize } from "../../common/units.ts";
-import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_report.ts";
+import type {
+  Backlog,
+  DegradedWorker,
+  Problem,
+  StoreHealth,
+} from "../../telemetry/health_report.ts";
 
 /** The same as in conf/alerts.yml. */
 const BACKLOG_AGE_MAX_MS = 600_000;
 const CONFLICTS_SHOWN_MAX = 5;
 const SEE_CHANGES = "`fsadmin report changes` lists them, with the reasons";
+const WORKER_REMEDIES = {
+  link: "Check that host's link speed, packet loss and CPU",
+  store: "Check that host's route, firewall and credentials",
+  disk: "Free, remount or replace that disk",
+};
 
 export type ClusterCondition = {
   readonly stores: readonly StoreHealth[];
@@ -18,6 +28,7 @@ export type ClusterCondition = {
   readonly failedChangeCount: number;
   readonly lostFileCount: number;
   readonly liveWorkerCount: number;
+  readonly degradedWorkers?: readonly DegradedWorker[];
   /** Addresses. */
   readonly lostWorkers: readonly string[];
   readonly lostMasters: readonly string[];
@@ -82,9 +93,15 @@ function* processProblems({
   if (lostMasters.length > 0) yield warning(`Lost masters: ${lostMasters.join(", ")}`, remedy);
 }
 
+function workerProblem({ worker, cause, text, isEjected }: DegradedWorker): Problem {
+  const state = isEjected ? "ejected" : "degraded";
+  return warning(`Worker ${worker} is ${state}: ${text}`, WORKER_REMEDIES[cause]);
+}
+
 /** Errors first. */
 export function problemsOf(condition: ClusterCondition): readonly Problem[] {
   return [
+    ...(condition.degradedWorkers ?? []).map(workerProblem),
     ...condition.stores.flatMap((store) => [...storeProblems(store)]),
     ...dataProblems(condition),
     ...processProblems(condition),

@@ -14,6 +14,7 @@ import type {
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import type { PosixAttributes, PosixFacts } from "../../common/posix.ts";
+import type { FaultCause } from "../../common/worker_faults.ts";
 import type { Guard } from "./session.ts";
 
 /**
@@ -96,8 +97,8 @@ export type BlockLocation = {
   readonly workerAddress: WorkerNetAddress;
   readonly tierAlias: string;
   readonly mediumType: string;
-  /** As in {@link WorkerInfo}. */
-  readonly isSilent?: true;
+  /** Its worker is silent, or ejected for its link. */
+  readonly isAvoided?: true;
 };
 
 export type BlockInfo = {
@@ -520,6 +521,8 @@ export type WorkerInfo = {
   readonly isLive: boolean;
   /** It has missed heartbeats, so clients are sent elsewhere. Its replicas still count. */
   readonly isSilent?: true;
+  /** It owns no blocks, and gets none while others can take them. Its replicas still count. */
+  readonly ejection?: FaultCause;
   /** The worker serves the blocks that it has, but gets no new ones. */
   readonly isDecommissioned: boolean;
   readonly lastContactMs: number;

@@ -1,14 +1,14 @@
 /**
- * Keeps clients and the leader's tasks away from silent workers. Pure.
+ * Keeps clients and the leader's tasks away from silent and slow workers. Pure.
  * @module
  */
-import type { BlockLocation } from "./api.ts";
+import type { BlockLocation, WorkerInfo } from "./api.ts";
 
-type MaybeSilent = Pick<BlockLocation, "isSilent">;
+type MaybeSilent = Pick<WorkerInfo, "isSilent"> & Pick<BlockLocation, "isAvoided">;
 
-const isResponsive = ({ isSilent }: MaybeSilent) => isSilent !== true;
+const isResponsive = ({ isSilent, isAvoided }: MaybeSilent) => !isSilent && !isAvoided;
 
-/** Leaves out silent workers, unless only they have the bytes. */
+/** Leaves out such workers, unless only they have the bytes. */
 export function offeredLocations(
   locations: readonly BlockLocation[],
   isInUfs: boolean,
@@ -16,12 +16,12 @@ export function offeredLocations(
   return isInUfs ? locations.filter(isResponsive) : preferResponsive(locations);
 }
 
-/** Those that are not silent; all when there are none. */
+/** The others; all when there are none. */
 export function preferResponsive<T extends MaybeSilent>(all: readonly T[]): readonly T[] {
   return all.some(isResponsive) ? all.filter(isResponsive) : all;
 }
 
 /** For a reader whose first choices have failed: it must not take the block for lost. */
-export function silentLast(locations: readonly BlockLocation[]): readonly BlockLocation[] {
-  return [...locations.filter(isResponsive), ...locations.filter(({ isSilent }) => isSilent)];
+export function avoidedLast(locations: readonly BlockLocation[]): readonly BlockLocation[] {
+  return [...locations.filter(isResponsive), ...locations.filter(({ isAvoided }) => isAvoided)];
 }

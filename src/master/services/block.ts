@@ -5,6 +5,7 @@
 
 import { RockpoolError } from "../../common/errors.ts";
 import { withDistinctPlacement } from "../../common/placement.ts";
+import { ejectionDigest, preferHealthy } from "../../common/worker_faults.ts";
 import {
   BlockMasterClientService,
   BlockMasterInfoField,
@@ -15,6 +16,7 @@ import {
   type WorkerInfoInit,
   WorkerRange,
 } from "../../proto/gen/block_master.ts";
+import { WorkerOutliers } from "../../proto/gen/rockpool_internal.ts";
 import { ENCODED, type ServiceTable } from "../../rpc/service.ts";
 import { SharedAnswer } from "../../rpc/shared_answer.ts";
 import type { TierUsage, WorkerInfo } from "../model/api.ts";
@@ -27,6 +29,7 @@ import {
   capacityOf,
   sumOf,
   usedOf,
+  workerIdFromWire,
   workerInfoToWire,
 } from "./wire_codec.ts";
 
@@ -36,11 +39,13 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
   const liveTiers = () =>
     blocks.workers().flatMap((worker) => (isInUse(worker) ? worker.tiers : []));
   // Every worker asks for it, so a list for each request would cost the square of their number.
-  const workerList = new SharedAnswer(() => {
-    const offered = withDistinctPlacement(preferResponsive(blocks.workers().filter(isInUse)));
-    const workerInfos = offered.map((worker) => workerInfoToWire(worker, ports.nowMs()));
-    return methods.GetWorkerInfoList.response.encode({ workerInfos });
-  });
+  const listOf = (choose: (offered: readonly WorkerInfo[]) => readonly WorkerInfo[]) =>
+    new SharedAnswer(() => {
+      const listed = choose(withDistinctPlacement(offeredWorkers(ports)));
+      const workerInfos = listed.map((worker) => workerInfoToWire(worker, ports.nowMs()));
+      return methods.GetWorkerInfoList.response.encode({ workerInfos });
+    });
+  const [allWorkers, healthyWorkers] = [listOf((all) => all), listOf(preferHealthy)];
   return {
     name,
     isAuthenticated: true,
@@ -56,8 +61,10 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
       leaderUnary(ports, methods.GetBlockMasterInfo, ({ filters }) => ({
         blockMasterInfo: clusterInfo(blocks.workers(), filters),
       })),
-      leaderUnary(ports, { ...methods.GetWorkerInfoList, response: ENCODED }, () =>
-        workerList.get(),
+      leaderUnary(
+        ports,
+        { ...methods.GetWorkerInfoList, response: ENCODED },
+        ({ includesEjected }) => (includesEjected ? allWorkers : healthyWorkers).get(),
       ),
       leaderUnary(ports, methods.GetWorkerReport, (options) => ({
         workerInfos: blocks
@@ -89,6 +96,25 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
       }),
     ],
   };
+}
+
+export function workerOutliersService(ports: MasterServicePorts): ServiceTable {
+  const { methods, name } = WorkerOutliers;
+  const digest = new SharedAnswer(() => ejectionDigest(offeredWorkers(ports)));
+  return {
+    name,
+    isAuthenticated: true,
+    methods: [
+      leaderUnary(ports, methods.ReportWaits, async ({ workerIds }) => {
+        for (const id of workerIds) ports.workerHealth?.noteWaits(workerIdFromWire(id), 1);
+        return { ejectionDigest: await digest.get() };
+      }),
+    ],
+  };
+}
+
+function offeredWorkers({ blocks }: MasterServicePorts): readonly WorkerInfo[] {
+  return preferResponsive(blocks.workers().filter(isInUse));
 }
 
 /** Whether new blocks may be placed on the worker, and its capacity counts. */
@@ -187,6 +213,7 @@ const FIELDS: Readonly<Record<keyof WorkerInfoInit, WorkerInfoField>> = {
   address: WorkerInfoField.ADDRESS,
   lastContactSec: WorkerInfoField.LAST_CONTACT_SEC,
   state: WorkerInfoField.STATE,
+  ejection: WorkerInfoField.STATE,
   capacityBytes: WorkerInfoField.WORKER_CAPACITY_BYTES,
   usedBytes: WorkerInfoField.WORKER_USED_BYTES,
   startTimeMs: WorkerInfoField.START_TIME_MS,

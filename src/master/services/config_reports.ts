@@ -122,8 +122,8 @@ export class ConfigReports {
   }
 
   /**
-   * Adds failed storage directories of a worker, by tier. A registration lists all of them, a
-   * heartbeat only new ones.
+   * Adds failed storage directories of a worker, by tier. A registration lists all of them, and
+   * Alluxio's heartbeats only new ones.
    */
   noteLostStorage(id: WorkerId, lost: LostDirectories, isAll: boolean): void {
     const known = isAll ? new Map<string, readonly string[]>() : (this.#lost.get(id) ?? new Map());

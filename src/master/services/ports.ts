@@ -28,6 +28,7 @@ import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
 import type { PosixMaster } from "../namespace/posix/posix_calls.ts";
+import type { WorkerHealth } from "../workers/health/worker_health.ts";
 import type { OnlyCopies } from "../workers/only_copies.ts";
 import type { WorkerMetrics } from "../workers/worker_metrics.ts";
 import { operationTimes } from "./call_watch.ts";
@@ -109,6 +110,8 @@ export type MasterServicePorts = {
   };
   /** Receives the workers' metrics; left out when they are not needed. */
   readonly workerMetrics?: Pick<WorkerMetrics, "report">;
+  /** Left out: no worker is ejected. */
+  readonly workerHealth?: Pick<WorkerHealth, "noteCondition" | "noteWaits">;
   /** Left out: the master makes no health report. */
   readonly health?: {
     noteWorker(workerId: WorkerId, metrics: readonly Reported[]): void;

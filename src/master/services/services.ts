@@ -16,7 +16,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { MasterRole } from "../../proto/gen/master_role.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
 import { type ServiceTable, unary } from "../../rpc/service.ts";
-import { blockClientService } from "./block.ts";
+import { blockClientService, workerOutliersService } from "./block.ts";
 import {
   configurationAdminService,
   metaConfigurationService,
@@ -68,6 +68,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     fileSystemWorkerService(ports),
     fileSystemJobService(ports),
     blockClientService(ports),
+    workerOutliersService(ports),
     blockWorkerService(ports),
     workerFarewellService(ports),
     fileEditsService(ports),

@@ -302,6 +302,7 @@ export function workerInfoToWire(worker: WorkerInfo, nowMs: number): WorkerInfoI
     placementId: worker.placementId,
     address: addressToWire(worker.address),
     lastContactSec: Math.max(0, Math.floor((nowMs - worker.lastContactMs) / 1000)),
+    ...(worker.ejection !== undefined && { ejection: worker.ejection }),
     state: !worker.isLive ? "LOST" : worker.isDecommissioned ? "DECOMMISSIONED" : "LIVE",
     capacityBytes: sumOf(worker.tiers, capacityOf),
     usedBytes: sumOf(worker.tiers, usedOf),

@@ -222,7 +222,10 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
         noteStanding(ports, request);
         noteMetrics(ports, request);
         const workerId = workerIdFromWire(request.workerId);
-        ports.configuration.reports.noteLostStorage(workerId, request.lostStorage, false);
+        const condition = request.options?.condition;
+        if (condition !== undefined) ports.workerHealth?.noteCondition(workerId, condition);
+        const isAll = condition !== undefined;
+        ports.configuration.reports.noteLostStorage(workerId, request.lostStorage, isAll);
         return { command };
       }),
       leaderUnary(ports, methods.CommitBlock, async (request) => {

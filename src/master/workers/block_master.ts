@@ -34,7 +34,7 @@ import type {
   WorkerInfo,
   WorkerRegistration,
 } from "../model/api.ts";
-import { silentLast } from "../model/offered_locations.ts";
+import { avoidedLast } from "../model/offered_locations.ts";
 import { BlockMap, type Holder, PART_COUNT, TIER_MAX } from "./block_map.ts";
 import { type Worker, WorkerRegistry } from "./worker_registry.ts";
 
@@ -129,7 +129,19 @@ export type SoftBlockMaster = BlockMaster & {
   blocksOf(workerId: WorkerId): Iterable<readonly BlockId[]>;
 };
 
+type Parts = {
+  readonly namespace: BlockNamespace;
+  /** Whether this master leads and has applied all entries of earlier terms. */
+  readonly isServing: () => boolean;
+  /** Left out: no worker is ejected. */
+  readonly ejectionOf?: (workerId: WorkerId) => WorkerInfo["ejection"];
+  readonly clock: Clock;
+  readonly options: BlockMasterOptions;
+  readonly onEvent: (event: BlockMasterEvent) => void;
+};
+
 class BlockMasterOfReports implements SoftBlockMaster {
+  readonly #ejectionOf: NonNullable<Parts["ejectionOf"]>;
   readonly #namespace: BlockNamespace;
   readonly #isServing: () => boolean;
   readonly #clock: Clock;
@@ -153,13 +165,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
   #expireAtMs = 0;
   #patrolledMs: number;
 
-  constructor(parts: {
-    readonly namespace: BlockNamespace;
-    readonly isServing: () => boolean;
-    readonly clock: Clock;
-    readonly options: BlockMasterOptions;
-    readonly onEvent: (event: BlockMasterEvent) => void;
-  }) {
+  constructor(parts: Parts) {
+    this.#ejectionOf = parts.ejectionOf ?? (() => undefined);
     this.#namespace = parts.namespace;
     this.#isServing = parts.isServing;
     this.#clock = parts.clock;
@@ -404,7 +411,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         "Its file was removed or never completed: ask for the file's status again",
       );
     }
-    const locations = silentLast(this.locationsOf(currentId));
+    const locations = avoidedLast(this.locationsOf(currentId));
     const isRestarting = locations.length === 0 && this.#awaitsWorker(currentId);
     return { blockId, lengthBytes, locations, ...(isRestarting && { isRestarting }) };
   }
@@ -427,7 +434,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
       const { worker } = holding;
       if (this.#holdings.get(worker.id) !== holding) return; // not yet registered, or stopped
       const location = { workerId: worker.id, workerAddress: worker.address, ...tier };
-      found.push(this.#registry.isSilent(worker) ? { isSilent: true, ...location } : location);
+      const isAvoided = this.#registry.isSilent(worker) || this.#ejectionOf(worker.id) === "link";
+      found.push(isAvoided ? { isAvoided, ...location } : location);
     });
     if (found.length > 1) found.sort((a, b) => tierRank(a.tierAlias) - tierRank(b.tierAlias));
     return found;
@@ -481,12 +489,14 @@ class BlockMasterOfReports implements SoftBlockMaster {
     this.#expire();
     return this.#registry.list().map((worker) => {
       const holding = this.#holdings.get(worker.id);
+      const ejection = this.#ejectionOf(worker.id);
       return {
         id: worker.id,
         ...(worker.placementId !== undefined && { placementId: worker.placementId }),
         address: worker.address,
         isLive: holding !== undefined,
         ...(this.#registry.isSilent(worker) && { isSilent: true }),
+        ...(ejection !== undefined && { ejection }),
         isDecommissioned: worker.isDecommissioned,
         lastContactMs: worker.lastContactMs,
         startedMs: worker.registeredMs,
@@ -548,13 +558,6 @@ function unknownWorker(workerId: WorkerId): RockpoolError {
   );
 }
 
-export function createBlockMaster(parts: {
-  readonly namespace: BlockNamespace;
-  /** Whether this master leads and has applied all entries of earlier terms. */
-  readonly isServing: () => boolean;
-  readonly clock: Clock;
-  readonly options: BlockMasterOptions;
-  readonly onEvent: (event: BlockMasterEvent) => void;
-}): SoftBlockMaster {
+export function createBlockMaster(parts: Parts): SoftBlockMaster {
   return new BlockMasterOfReports(parts);
 }

@@ -10,7 +10,10 @@ import { ignoring, isRockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_internal.ts";
+import {
+  WorkerControl as WorkerControlService,
+  WorkerPeers,
+} from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
 import type {
   PersistResult,
@@ -18,6 +21,7 @@ import type {
   WorkerControl,
 } from "../leader/durability/persist_task.ts";
 import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
+import type { ProbeCalls, StorePlace } from "./health/probes.ts";
 import { resultOf, StagingCall } from "./staging_call.ts";
 
 /** An under store that is slower than this counts as stuck. */
@@ -49,7 +53,7 @@ function hostOf({ host, containerHost }: WorkerNetAddress): string {
   return containerHost === "" ? host : containerHost;
 }
 
-export class WorkerControlClient implements WorkerControl, CopyControl {
+export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCalls {
   readonly #auth: Credentials;
   /** Connections by address, least recently used first. */
   readonly #entries = new Map<string, Entry>();
@@ -87,8 +91,19 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     });
   }
 
-  reachesStore(worker: WorkerNetAddress, { mountId, tempUfsPath }: PersistTask): Promise<boolean> {
-    const request = { mountId, ufsPath: tempUfsPath };
+  compareLinks(...[witness, workers, limit]: Parameters<ProbeCalls["compareLinks"]>) {
+    const peerOf = (worker: WorkerNetAddress) => ({ host: hostOf(worker), port: worker.dataPort });
+    const request = {
+      suspect: peerOf(workers.suspect),
+      reference: peerOf(workers.reference),
+      ...limit,
+    };
+    return this.#call(witness, ({ channel }) =>
+      channel.unary(WorkerPeers.methods.CompareLinks, request, { deadlineMs: PROBE_WITHIN_MS }),
+    );
+  }
+
+  reachesStore(worker: WorkerNetAddress, request: StorePlace): Promise<boolean> {
     return this.#call(worker, ({ channel }) =>
       channel.unary(WorkerControlService.methods.ProbeStore, request, {
         deadlineMs: PROBE_WITHIN_MS,

@@ -2,6 +2,7 @@
  * The pages for the cluster's workers, masters and mounts.
  * @module
  */
+import { FAULT_NAMES } from "../../common/worker_faults.ts";
 import type { MasterStatus, MemberStatus, WorkerSummary } from "../../web/api_types.ts";
 import { Badge, Card, type Column, Parts, Table, Usage, WebLink } from "../components.tsx";
 import { count, duration, plural } from "../format.ts";
@@ -12,9 +13,12 @@ const WORKER_COLUMNS: readonly Column<WorkerSummary>[] = [
   { head: "Address", cell: ({ web, rpc }) => <WebLink web={web}>{rpc}</WebLink> },
   {
     head: "State",
-    cell: ({ state }) => (
-      <Badge mood={state === "live" ? "good" : state === "lost" ? "bad" : "quiet"}>{state}</Badge>
-    ),
+    cell: ({ state, fault }) =>
+      fault !== undefined ? (
+        <Badge mood="bad">{`${fault.isEjected ? "ejected" : "degraded"}: ${FAULT_NAMES[fault.cause]}`}</Badge>
+      ) : (
+        <Badge mood={state === "live" ? "good" : state === "lost" ? "bad" : "quiet"}>{state}</Badge>
+      ),
   },
   {
     head: "Last seen",

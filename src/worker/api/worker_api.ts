@@ -122,6 +122,7 @@ export type BlockStoreEvent =
    * restarted.
    */
   | { readonly kind: "directoryLost"; readonly path: string; readonly reason: string }
+  | { readonly kind: "directoryRestored"; readonly path: string }
   /**
    * What became of the blocks of a lost directory: `lostCount` are no longer served, `keptCount`
    * may be the only copy, can still be read, and move to other directories.

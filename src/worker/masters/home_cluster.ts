@@ -146,12 +146,17 @@ export class HomeCluster {
     }
   }
 
+  /** Has the cluster noted again, since a folder may have been emptied. */
+  noteRestored(): void {
+    this.#isNoted = false;
+  }
+
   /** @returns false when a disk is full or fails; the next answer of a master tries it again */
   async #write(id: string): Promise<boolean> {
     let isWritten = true;
     for (const { path, isLost } of this.#folders()) {
-      if (isLost || this.#ids.has(path)) continue;
       const file = join(path, CLUSTER_FILE);
+      if (isLost || (this.#ids.has(path) && readId(file) !== null)) continue;
       try {
         await writeFile(`${file}.new`, `${id}\n`, { flush: true });
         await rename(`${file}.new`, file);

@@ -16,6 +16,7 @@ import { BlockMasterWorkerService } from "../../proto/gen/block_master.ts";
 import type { Command, MetricInit, WorkerNetAddress } from "../../proto/gen/common.ts";
 import { CommandType } from "../../proto/gen/common.ts";
 import { WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
+import type { WorkerConditionInit } from "../../proto/gen/worker_condition.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import type { World } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
@@ -75,6 +76,7 @@ export type MasterLinkOptions = {
   readonly configuration: readonly ReportEntry[];
   /** Metrics sent with each heartbeat: counts since the worker's start. */
   readonly metrics?: () => readonly MetricInit[];
+  readonly condition?: () => WorkerConditionInit;
   /** Whether the masters should place new blocks on other workers. */
   readonly isDecommissioned: () => boolean;
   readonly placementId?: PlacementId;
@@ -415,6 +417,7 @@ export class MasterLink {
           options: {
             capacityBytesOnTiers: capacityOf(tiers),
             metrics: this.#options.metrics?.(),
+            condition: this.#options.condition?.(),
             isDecommissioned: this.#options.isDecommissioned(),
           },
           lostStorage: this.#lostStorage(),

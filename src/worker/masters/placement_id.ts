@@ -32,6 +32,11 @@ export class PlacementId {
     await Promise.allSettled(writes); // a full or failing disk must not prevent the registration
     return this.#id;
   }
+
+  async writeTo(folder: string): Promise<void> {
+    this.#unwritten = [...this.#unwritten, join(folder, PLACEMENT_FILE)];
+    if (this.#id !== undefined) await this.of(this.#id);
+  }
 }
 
 function readId(path: string): bigint | undefined {

@@ -33,6 +33,7 @@ export class ServiceState {
   /** Reports the state to the masters. Resolves when every master that can be reached knows it. */
   readonly #tell: () => Promise<void>;
   #isDecommissioned: boolean;
+  #isKept = true;
   /** The last change that was asked for. Changes are made one after the other. */
   #last: Promise<void> = Promise.resolve();
 
@@ -57,6 +58,12 @@ export class ServiceState {
     return done;
   }
 
+  /** Writes the state again, since a folder may have been emptied. */
+  async noteRestored(): Promise<void> {
+    await this.#last;
+    if (this.#isDecommissioned) await this.set({ isDecommissioned: true, isKept: this.#isKept });
+  }
+
   /** A folder whose disk fails does not prevent it, as long as another one takes the file. */
   async #keep(): Promise<void> {
     const made = await Promise.allSettled(this.#paths.map(makeFile));
@@ -69,6 +76,7 @@ export class ServiceState {
     if (isDecommissioned && isKept) await this.#keep();
     else for (const path of this.#paths) await removeFile(path);
     this.#isDecommissioned = isDecommissioned;
+    this.#isKept = isKept;
     const late = new Promise<void>((resolve) => {
       this.#timers.after(TELL_WITHIN_MS, resolve);
     });

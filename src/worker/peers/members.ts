@@ -3,14 +3,19 @@
  * cost a second fetch, but never fails a read.
  * @module
  */
+
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { byOwnership, type Candidate } from "../../common/placement.ts";
+import { ejectionFromWire, preferHealthy } from "../../common/worker_faults.ts";
 import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
+import { WorkerOutliers } from "../../proto/gen/rockpool_internal.ts";
+import { Ejections } from "../../rpc/ejections.ts";
 import type { World } from "../../world/ports.ts";
 import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
 import type { BlockAddress, LeaderCalls } from "../api/worker_api.ts";
 import { blockAddressOf } from "../masters/leader.ts";
+import { peerKey } from "./peers.ts";
 
 const LIST_TTL_MS = 2000;
 /** So the leader sends at most 50 lists a second, however many workers ask. */
@@ -33,6 +38,12 @@ export function listTtlMs(workerCount: number): number {
 }
 
 export class Members {
+  readonly ejections = new Ejections({
+    report: async (workerIds) =>
+      (await this.#deps.calls.unary(WorkerOutliers.methods.ReportWaits, { workerIds }))
+        .ejectionDigest,
+    refresh: () => this.refresh(),
+  });
   readonly #deps: Deps;
   #list: readonly Member[] = [];
   #refreshing: Promise<void> | null = null;
@@ -91,14 +102,27 @@ export class Members {
     this.#askedMs = clock.monotonicMs();
     try {
       const { workerInfos } = await withTimeLimit(timers, LEADER_TIMEOUT_MS, (signal) =>
-        calls.unary(BlockMasterClientService.methods.GetWorkerInfoList, {}, { signal }),
+        calls.unary(
+          BlockMasterClientService.methods.GetWorkerInfoList,
+          { includesEjected: true },
+          { signal },
+        ),
       );
-      const list = workerInfos.flatMap(({ id = 0n, placementId, capacityBytes = 0, ...info }) =>
+      const all = workerInfos.flatMap(({ id = 0n, placementId, capacityBytes = 0, ...info }) =>
         blockAddressOf(info.address).map((address) => {
           const state = { isSelf: isOwn(address), isEmpty: !info.usedBytes };
-          return { id, placementId, capacityBytes, ...address, ...state };
+          return {
+            id,
+            placementId,
+            capacityBytes,
+            ...address,
+            ...state,
+            ...ejectionFromWire(info.ejection),
+          };
         }),
       );
+      this.ejections.set(new Map(all.map((one) => [peerKey(one), one])));
+      const list = preferHealthy(all);
       if (gainsBlocks(this.#list, list)) this.noteRebalancing();
       this.#list = list;
     } catch (error) {

@@ -5,20 +5,19 @@
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
 import { type ServiceTable, unary } from "../../rpc/service.ts";
-import type { Clock } from "../../world/ports.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
+import { type LinkProbeDeps, linkProbeMethods } from "../health/link_probe.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import { requiredBlockId } from "../streams/local_block.ts";
 import { DistributionTrees } from "./distribution_trees.ts";
 import type { Members } from "./members.ts";
 
-type Deps = {
+type Deps = LinkProbeDeps & {
   readonly store: Pick<BlockStore, "has">;
   readonly fetcher: Fetcher;
   readonly members: Members;
-  readonly clock: Clock;
   readonly isLeaving: () => boolean;
 };
 
@@ -28,13 +27,8 @@ function required(peer: BlockAddress | undefined): BlockAddress {
   return peer;
 }
 
-export function workerPeersTable({
-  store,
-  fetcher,
-  members,
-  clock,
-  isLeaving,
-}: Deps): ServiceTable {
+export function workerPeersTable(deps: Deps): ServiceTable {
+  const { store, fetcher, members, clock, isLeaving } = deps;
   const trees = new DistributionTrees();
   const { methods, name } = WorkerPeers;
   return {
@@ -42,6 +36,7 @@ export function workerPeersTable({
     isAuthenticated: true,
     isForMembers: true,
     methods: [
+      ...linkProbeMethods(deps),
       unary(methods.JoinTree, ({ blockId, worker }) =>
         trees.join(requiredBlockId(blockId), required(worker), clock.monotonicMs()),
       ),

@@ -5,6 +5,7 @@
 
 import { RockpoolError } from "../../common/errors.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
+import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
 import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
 import type { CallOptions, Credentials, RpcChannel } from "../../rpc/channel.ts";
 import { openChannel } from "../../rpc/channel.ts";
@@ -22,12 +23,13 @@ const CHANNELS_MAX = 2048;
 const KEEPALIVE = {
   blocks: { timeMs: 10_000, timeoutMs: 20_000 },
   control: { timeMs: 5000, timeoutMs: 5000 },
+  probes: { timeMs: 5000, timeoutMs: 5000 },
 };
 /** More than for a client, which keeps its stream open: here a mistake costs a second fetch. */
 const MISSED_CHECKS_MAX = 6;
 const WINDOW_BYTES = 4 * SLOT_BYTES;
 
-const keyOf = ({ host, port }: BlockAddress) => `${host}:${port}`;
+export const peerKey = ({ host, port }: BlockAddress) => `${host}:${port}`;
 
 export class Peers implements PeerPort {
   readonly #auth: Credentials;
@@ -35,7 +37,7 @@ export class Peers implements PeerPort {
   /** Connections by address, idle and busy; the first was used longest ago. */
   readonly #channels = new Map<string, { readonly channel: RpcChannel; users: number }>();
   readonly #liveness = new WorkerLiveness(
-    keyOf,
+    peerKey,
     async (peer) => this.#channelTo(peer, "control").channel.ping(),
     MISSED_CHECKS_MAX,
   );
@@ -66,24 +68,30 @@ export class Peers implements PeerPort {
   /**
    * For a reader with other sources: fails as soon as the worker does not answer pings.
    * @param take gets the bytes in order, and is not called after a failure
+   * @param isLeft asked while it lasts; true fails it, too
    */
   async readRange(
     source: BlockAddress,
     request: ChunksOptions["request"],
     take: (bytes: Uint8Array) => void,
     signal: AbortSignal,
+    isLeft?: () => boolean,
   ): Promise<void> {
     const call = new AbortController();
     const cancel = () => call.abort();
     signal.addEventListener("abort", cancel);
     try {
-      await this.#unlessSilent(source, async () => {
-        for await (const bytes of this.chunks(source, request, call.signal)) {
-          call.signal.throwIfAborted();
-          this.#liveness.noteHeard(source);
-          take(bytes);
-        }
-      });
+      await this.#unlessSilent(
+        source,
+        async () => {
+          for await (const bytes of this.chunks(source, request, call.signal)) {
+            call.signal.throwIfAborted();
+            this.#liveness.noteHeard(source);
+            take(bytes);
+          }
+        },
+        isLeft,
+      );
     } catch (error) {
       cancel();
       throw error;
@@ -107,9 +115,17 @@ export class Peers implements PeerPort {
     }
   }
 
-  #unlessSilent<T>(peer: BlockAddress, work: () => Promise<T>): Promise<T> {
-    if (!this.#liveness.isSilent(peer)) return this.#liveness.unlessSilent(peer, work());
-    throw new RockpoolError("UNAVAILABLE", `Worker ${keyOf(peer)} does not answer`);
+  /** Fetches filler, also from a worker that seems silent. */
+  probe(peer: BlockAddress, length: number, deadlineMs: number): Promise<object> {
+    const { channel } = this.#channelTo(peer, "probes");
+    return channel.unary(WorkerPeers.methods.Probe, { length }, { deadlineMs });
+  }
+
+  #unlessSilent<T>(peer: BlockAddress, work: () => Promise<T>, isLeft = () => false): Promise<T> {
+    const liveness = this.#liveness;
+    if (!liveness.isSilent(peer))
+      return liveness.unlessLeft(peer, work(), () => isLeft() || liveness.check(peer));
+    throw new RockpoolError("UNAVAILABLE", `Worker ${peerKey(peer)} does not answer`);
   }
 
   /** The bytes of a request in order. Fails when the other worker is silent for long. */

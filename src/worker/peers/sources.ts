@@ -3,19 +3,22 @@
  * one continues at the same byte.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { Routing, WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
+import type { Ejections } from "../../rpc/ejections.ts";
 import type { World } from "../../world/ports.ts";
 import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
 import type { BlockAddress, DataEvent, LeaderPort, TreePlace } from "../api/worker_api.ts";
 import { type BlockReads, type ColdBlock, type Relay, ufsOptionsOf } from "../fetch/cold_block.ts";
 import type { Attempt } from "../fetch/range_scheduler.ts";
+import type { StalledReads } from "../health/stalled_reads.ts";
 import type { StoreFiles } from "../streams/store_files.ts";
-import type { Peers } from "./peers.ts";
+import { type Peers, peerKey } from "./peers.ts";
 
 /** Each hop of a tree delays a range by one of its chunks. */
 const CHUNKS_PER_RANGE = 16;
@@ -31,6 +34,8 @@ type Lookup = { readonly holders: Promise<readonly BlockAddress[]>; readonly ask
 
 type Deps = Pick<World, "clock" | "timers"> & {
   readonly peers: Peers;
+  readonly ejections: Ejections;
+  readonly stalledReads: StalledReads;
   readonly storeFiles: StoreFiles;
   readonly leader: Pick<LeaderPort, "placesOf">;
   readonly self: () => BlockAddress;
@@ -51,7 +56,9 @@ export class Sources implements BlockReads {
     const count = hasPeers ? await this.#fromPeers(block, into, startBytes, attempt) : 0;
     if (count === into.length) return count;
     const rest = into.subarray(count);
-    return count + (await this.#deps.storeFiles.read(block, rest, startBytes + count, attempt));
+    const { storeFiles, stalledReads } = this.#deps;
+    const reading = storeFiles.read(block, rest, startBytes + count, attempt);
+    return count + (await stalledReads.watch(block.place, reading));
   }
 
   async requireStored(block: ColdBlock): Promise<void> {
@@ -65,7 +72,7 @@ export class Sources implements BlockReads {
 
   /** @returns the number of bytes that peers have sent */
   async #fromPeers(block: ColdBlock, into: Uint8Array, startBytes: number, attempt: Attempt) {
-    const { peers, onEvent } = this.#deps;
+    const { peers, ejections, onEvent } = this.#deps;
     let count = 0;
     const take = (bytes: Uint8Array) => {
       into.set(bytes, count);
@@ -74,8 +81,12 @@ export class Sources implements BlockReads {
     };
     for await (const hop of this.#hopsOf(block))
       try {
+        if (this.#avoids(block, hop)) continue;
         const request = requestOf(block, hop, startBytes + count, into.length - count);
-        await peers.readRange(hop.peer, request, take, attempt.signal);
+        await peers.readRange(hop.peer, request, take, attempt.signal, () => {
+          ejections.noteWait(peerKey(hop.peer));
+          return this.#avoids(block, hop);
+        });
         markServed(hop);
         break;
       } catch (error) {
@@ -88,6 +99,10 @@ export class Sources implements BlockReads {
           onEvent({ kind: "readFellBack", blockId: block.id, reason: error.message });
       }
     return count;
+  }
+
+  #avoids({ isPeerOnly }: ColdBlock, { peer, routing }: Hop): boolean {
+    return !isPeerOnly && this.#deps.ejections.avoids(peerKey(peer), routing !== Routing.OWNER);
   }
 
   async *#hopsOf({ id, holder, relay, isPassedOn, findsHolders }: ColdBlock): AsyncGenerator<Hop> {

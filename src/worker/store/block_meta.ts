@@ -147,15 +147,42 @@ export class BlockDirectory {
       (await disk.modifiedMsOf(join(this.root, "temp"))) === null;
     if (isOfAlluxio) await this.#adopted.begin([...(await this.wholeIds())]);
     await this.#adopted.load();
-    for (const folder of ["checksums", "packs", "partial", "temp", "spare", "quarantine"])
-      await disk.makeDirectory(join(this.root, folder), folder === "temp" ? 0o755 : 0o700);
-    for (const folder of ["temp", "spare"])
-      for (const name of await disk.files(join(this.root, folder)))
-        await disk.remove(join(this.root, folder, name));
+    await this.#makeFolders();
+    await this.#empty(["temp", "spare"]);
     const quarantined = await disk.files(join(this.root, "quarantine"));
     this.#quarantined.push(
       ...quarantined.toSorted().map((name) => join(this.root, "quarantine", name)),
     );
+  }
+
+  async #makeFolders(): Promise<void> {
+    for (const folder of ["checksums", "packs", "partial", "temp", "spare", "quarantine"])
+      await this.#disk.makeDirectory(join(this.root, folder), folder === "temp" ? 0o755 : 0o700);
+  }
+
+  async #empty(folders: readonly string[]): Promise<void> {
+    for (const folder of folders)
+      for (const name of await this.#disk.files(join(this.root, folder)))
+        await this.#disk.remove(join(this.root, folder, name));
+  }
+
+  async hasFolders(): Promise<boolean> {
+    return (await this.#disk.modifiedMsOf(join(this.root, "checksums"))) !== null;
+  }
+
+  /**
+   * Prepares a directory that has failed. Its packed and partial blocks must be off the list.
+   * @throws RockpoolError while it cannot be written
+   */
+  async restore(): Promise<void> {
+    await this.#disk.makeDirectory(this.root, 0o755);
+    await this.#makeFolders();
+    const probe = join(this.root, "temp", "probe");
+    await (await this.#disk.open(probe, "create")).close();
+    await this.#disk.remove(probe);
+    await this.packs.close();
+    [this.#spares.length, this.#spareBytes] = [0, 0];
+    await this.#empty(["packs", "partial", "spare"]);
   }
 
   /** Ids of the files of whole blocks, the smallest first. */

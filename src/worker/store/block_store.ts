@@ -21,6 +21,7 @@ import type { BlockStoreDeps, BlockStoreOptions, TierStatus } from "./block_stor
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
 import { Directories, directorySpecs, type StoragePlace } from "./directories.ts";
+import { DirectoryHealth } from "./directory_health.ts";
 import { unlessOfDisk } from "./disk.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { LirsOrder } from "./eviction/lirs_order.ts";
@@ -65,6 +66,7 @@ export class BlockStore {
   /** Blocks in under stores. They count as this worker's, but have no file on its disks. */
   readonly overflow: OverflowBlocks;
   readonly missing: MissingBlocks;
+  readonly health: DirectoryHealth;
   readonly partial: PartialBlocks;
   readonly recovery: Recovery;
   readonly #listeners = new Set<(change: BlockChange) => void>();
@@ -104,6 +106,13 @@ export class BlockStore {
     this.missing = new MissingBlocks({
       ...{ ...deps, tiers, directories, onListed, unlist: (entry) => this.#unlist(entry) },
       isTaken: (id) => this.#isTaken(id),
+    });
+    this.health = new DirectoryHealth({
+      ...deps,
+      directories,
+      quotas: tiers.quotas,
+      lose: (index, error) => this.#lose(index, error),
+      relist: (index) => this.recovery.relist(index),
     });
     this.overflow = new OverflowBlocks({
       ...deps,
@@ -183,6 +192,7 @@ export class BlockStore {
   async close(): Promise<void> {
     this.overflow.close();
     this.missing.close();
+    this.health.close();
     await this.recovery.close();
     await this.#mover.close();
     await this.#open.close();
@@ -223,12 +233,13 @@ export class BlockStore {
   /**
    * Takes a directory that fails out of its tier. Its blocks are no longer listed, except those
    * that may be the only copy and can still be read: these move to other directories. Their files
-   * stay, and the next start tries the directory again.
+   * stay until it is restored (directory_health.ts).
    */
   async #lose(directory: number, error: RockpoolError): Promise<void> {
     if (!this.#tiers.quotas.close(directory)) return;
     const path = this.#directories.at(directory).root;
     this.#deps.onEvent({ kind: "directoryLost", path, reason: error.message });
+    const isAtStart = !this.recovery.isListed;
     let [lostCount, keptCount] = [0, 0];
     for (const entry of [...this.#tiers.entries()]) {
       if (entry.directory !== directory) continue;
@@ -242,6 +253,7 @@ export class BlockStore {
     }
     if (lostCount + keptCount > 0)
       this.#deps.onEvent({ kind: "blocksLost", path, lostCount, keptCount });
+    this.health.noteLost(directory, error, isAtStart);
     this.#mover.nudge();
   }
 

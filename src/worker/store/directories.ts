@@ -2,6 +2,7 @@
  * The directories of all tiers: their files, their places, and which of them failed.
  * @module
  */
+import { dirname } from "node:path";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isPartialId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
@@ -34,6 +35,7 @@ export class Directories {
   readonly #faults: readonly FaultWindow[];
   readonly #quotas: DirectoryQuotas;
   readonly #disk: Disk;
+  readonly #ramDisks = new Set<number>();
   readonly #caches: readonly PageCache[];
 
   /** @param onFailing called when a directory's device has failed several times */
@@ -79,7 +81,17 @@ export class Directories {
   /** To be called before the blocks are opened. */
   async findCached(): Promise<void> {
     for (const [index, { root }] of this.#files.entries())
-      if (await this.#disk.isInMemory?.(root)) this.#caches[index]?.assumeAll();
+      if (await this.#disk.isInMemory?.(root)) this.#ramDisks.add(index);
+    for (const index of this.#ramDisks) this.#caches[index]?.assumeAll();
+  }
+
+  /** Whether blocks would now fill the disk below the mount point of a RAM disk. */
+  async hasLostRamDisk(index: number): Promise<boolean> {
+    if (!this.#ramDisks.has(index)) return false;
+    let path = this.at(index).root;
+    while ((await this.#disk.modifiedMsOf(path)) === null && path !== dirname(path))
+      path = dirname(path);
+    return !(await this.#disk.isInMemory?.(path));
   }
 
   /** Notes that a block was written, and so is in the system's page cache. */

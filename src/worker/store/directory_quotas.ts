@@ -100,6 +100,10 @@ export class DirectoryQuotas {
     return true;
   }
 
+  reopen(index: number): void {
+    this.#at(index).isClosed = false;
+  }
+
   isClosed(index: number): boolean {
     return this.#at(index).isClosed;
   }

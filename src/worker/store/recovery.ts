@@ -120,6 +120,20 @@ export class Recovery {
     return inspection;
   }
 
+  /** Lists the intact blocks of a directory that had failed. Others wait for the next start. */
+  async relist(directory: number): Promise<void> {
+    const { tiers, directories, removals, found, isTaken, onListed } = this.#parts;
+    const files = directories.at(directory);
+    await this.#each(await files.wholeIds(), async (id) => {
+      const lengthBytes = await files.wholeLengthOf(id);
+      const listedIn = tiers.get(id)?.directory ?? directory;
+      if (listedIn !== directory) return removals.run([{ id }], () => files.retire(id, 0, false));
+      if (lengthBytes === null || isTaken(id) || found.has(id)) return;
+      tiers.adopt({ id, directory, lengthBytes });
+      onListed(id);
+    });
+  }
+
   async #reportProgress(): Promise<void> {
     const { tiers, onEvent } = this.#parts;
     while (!this.#isClosed) {

@@ -240,6 +240,10 @@ export class SimulatedCluster implements Target {
     this.#nemesis.cutOffHost = host;
   }
 
+  delayStore(delayMs: number): void {
+    this.#nemesis.storeDelayMs = delayMs;
+  }
+
   onStoreChange(listener: () => void): void {
     this.#nemesis.onChange = listener;
   }

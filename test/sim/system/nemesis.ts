@@ -44,6 +44,7 @@ export class Nemesis {
   latencyMsOf: (request: Pick<StoreRequest<unknown>, "label" | "takesSpace">) => number = () => 0;
   /** Requests of this host are lost. */
   cutOffHost: string | null = null;
+  storeDelayMs = 0;
   /** Called after each change of the store. */
   onChange = () => {};
   readonly #store: Store;
@@ -175,7 +176,7 @@ export class Nemesis {
       };
       const delayMs = timing.skewed(0.2, 5) + lasting("slowRequest") + lasting("lateRequest");
       machine().after(
-        delayMs + this.latencyMsOf({ label, takesSpace }),
+        delayMs + this.storeDelayMs + this.latencyMsOf({ label, takesSpace }),
         "request",
         arrive,
         harness,

@@ -30,7 +30,6 @@ function setUp() {
   utimesSync(join(fixture.root, OLD), 1, 1);
   const worker = { hasBlocks: true, asked: [] as (string | null)[], before: async () => {} };
   const control: WorkerControl = {
-    reachesStore: async () => true,
     async persistFile(_, { fileId, tempUfsPath }) {
       worker.asked.push(state.view.pathOf(fileId));
       await worker.before();
@@ -45,6 +44,7 @@ function setUp() {
   } as unknown as BlockMaster;
   const retries: number[] = [];
   const scheduler = new PersistScheduler({
+    health: { suspectStore() {}, cutOffMs: () => null },
     queue: fixture.persistQueue,
     blocks,
     control,

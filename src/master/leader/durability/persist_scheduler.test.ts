@@ -134,10 +134,6 @@ class FakeControl implements WorkerControl {
 
   readonly cutOff = new Set<string>();
 
-  async reachesStore({ host }: WorkerNetAddress): Promise<boolean> {
-    return !this.cutOff.has(host);
-  }
-
   last(): Call {
     const call = this.calls.at(-1);
     assert.ok(call !== undefined, "a worker was asked");
@@ -160,6 +156,10 @@ class Scene {
       queue: this.queue,
       blocks: this.blocks,
       control: this.control,
+      health: {
+        suspectStore() {},
+        cutOffMs: (id) => ([...this.control.cutOff].map(idOf).includes(id) ? 60_000 : null),
+      },
       world: { clock: this.time.clock, timers: this.time },
       options: { concurrencyMax: 8, perWorkerMax: 8, pollMs: POLL_MS, ...limits },
       onEvent: (event) => this.events.push(event),
@@ -578,10 +578,8 @@ test("another worker takes over an upload only while it reaches the store and th
   scene.blocks.hold("w-b");
   scene.scheduler.start();
   await scene.time.pass(30_000);
-  scene.control.cutOff.add("w-a").add("w-b");
-  await scene.time.pass(30_000);
   assert.deepEqual(scene.askedHosts(), ["w-a"]);
-  scene.control.cutOff.delete("w-b");
+  scene.control.cutOff.add("w-a");
   await scene.time.pass(30_000);
   assert.deepEqual(scene.askedHosts(), ["w-a", "w-b"]);
   scene.control.cutOff.clear();

@@ -35,7 +35,7 @@ import {
   type Put,
   type WorkerControl,
 } from "./persist_task.ts";
-import { StoreReach } from "./store_reach.ts";
+import { type StoreHealth, StoreReach } from "./store_reach.ts";
 
 /** A file in the queue. */
 export type WaitingFile = {
@@ -158,6 +158,7 @@ type Parts = {
   readonly queue: PersistQueue;
   readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
   readonly control: WorkerControl;
+  readonly health: StoreHealth;
   readonly world: Pick<World, "clock" | "timers">;
   readonly options: PersistSchedulerOptions;
   readonly onEvent: (event: PersistEvent) => void;
@@ -195,10 +196,7 @@ export class PersistScheduler {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#reach = new StoreReach({
-      ...parts,
-      workers: () => new Map(this.#liveWorkers().map(({ id, address }) => [id, address])),
-    });
+    this.#reach = new StoreReach(parts.health, parts.world.timers);
     this.#stagings = new Batches(parts.world.timers);
     this.#puts = new Batches(parts.world.timers);
     parts.queue.attach?.(this);

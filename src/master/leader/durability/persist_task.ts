@@ -60,8 +60,6 @@ export interface WorkerControl {
     signal: AbortSignal,
     obsolete?: AbortSignal,
   ): Promise<PersistResult>;
-  /** Whether the task's store answers a worker within some seconds. Never rejects. */
-  reachesStore(worker: WorkerNetAddress, task: PersistTask): Promise<boolean>;
 }
 
 export type Put = HeldObject["put"];

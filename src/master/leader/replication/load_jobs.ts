@@ -15,6 +15,7 @@ import type { WorkerId } from "../../../common/ids.ts";
 import { InvariantError } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import { namesOmissions } from "../../../common/skipped_entries.ts";
+import { preferHealthy } from "../../../common/worker_faults.ts";
 import type { KeyValueReader } from "../../../kv/kv.ts";
 import type { World } from "../../../world/ports.ts";
 import { Pauses } from "../../../world/waiting.ts";
@@ -433,7 +434,7 @@ export class LoadJobs {
     const able = this.#parts.blocks
       .workers()
       .filter((one) => one.isLive && !one.isDecommissioned && capacityOf(one) >= lengthBytes);
-    return preferResponsive(able);
+    return preferHealthy(preferResponsive(able));
   }
 
   /**

@@ -16,12 +16,14 @@
  *   answers.
  * @module
  */
+
 import { backoffMs } from "../../../common/backoff.ts";
 import { comparePlaces } from "../../../common/copy_order.ts";
 import { messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
 import type { BlockId, InodeId, WorkerId } from "../../../common/ids.ts";
 import { InvariantError, invariant } from "../../../common/invariant.ts";
+import { preferHealthy } from "../../../common/worker_faults.ts";
 import type { Timer, World } from "../../../world/ports.ts";
 import type { BlockLocation, BlockMaster, WorkerInfo } from "../../model/api.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
@@ -387,7 +389,7 @@ export class ReplicationKeeper {
       );
       if (able.length === 0) return null;
       const hosts = new Set(others.map(({ host }) => host));
-      const worker = this.#pickWorker(able, target, block, hosts);
+      const worker = this.#pickWorker(preferHealthy(able), target, block, hosts);
       return worker === null ? "busy" : this.#copyOrder(worker, target, block, places);
     }
     if (coming.length > 0) return null;

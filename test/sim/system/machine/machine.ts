@@ -15,6 +15,8 @@ export class Process extends Lane {
   readonly onExit = new Set<() => void>();
   /** Packets from these processes arrive no earlier than the given time. */
   readonly heldUntilMs = new Map<Process, number>();
+  /** Added to the latency of all its packets. */
+  linkDelayMs = 0;
 
   constructor(host: string) {
     super(host, new Host(host));

@@ -41,7 +41,8 @@ class Socket extends Duplex {
   /** Runs `act` in this socket's process after a latency, in the order of the calls. */
   deliver(act: (socket: Socket) => void): void {
     const { scheduler, timing } = machine();
-    const latencyMs = timing.skewed(0.05, timing.chance(0.02) ? 30 : 1);
+    const linkMs = this.process.linkDelayMs + (this.peer?.process.linkDelayMs ?? 0);
+    const latencyMs = linkMs + timing.skewed(0.05, timing.chance(0.02) ? 30 : 1);
     const heldUntilMs = (this.peer && this.process.heldUntilMs.get(this.peer.process)) ?? 0;
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, heldUntilMs, scheduler.nowMs + latencyMs);
     scheduler.at(this.#lastArrivalMs, this.process, "packet", () => this.destroyed || act(this));

@@ -22,6 +22,7 @@ import { Jobs } from "./jobs.ts";
 import { Leases } from "./leases.ts";
 import { links } from "./links.ts";
 import { Locks } from "./locks.ts";
+import { Outliers } from "./outliers.ts";
 import { Permissions } from "./permissions.ts";
 import { pressure } from "./pressure.ts";
 import { Recovery } from "./recovery.ts";
@@ -69,6 +70,11 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
     stepCount: 5,
     create: (context) => new Checkpoints(context),
     needs: { mountWriteType: "ASYNC_THROUGH" },
+  },
+  outliers: {
+    stepCount: 2,
+    create: (context) => new Outliers(context),
+    needs: { workers: 4, store: "bucket" },
   },
   fleet: {
     stepCount: 6,

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { RockpoolError, type StatusName } from "../../common/errors.ts";
+import type { BlockStore } from "./block_store.ts";
+import { type Disk, nodeDisk } from "./disk.ts";
+import { cache, id, inFolder, open, pattern, read, write } from "./store_fixture.ts";
+
+const BYTES = pattern(1000, 1);
+
+function faultyDisk() {
+  const real = nodeDisk();
+  const state = { refusal: null as StatusName | null, freeBytes: Infinity, isInMemory: false };
+  const disk: Disk = {
+    ...real,
+    freeBytes: async () => state.freeBytes,
+    isInMemory: async () => state.isInMemory,
+    open: (path, mode) =>
+      state.refusal === null || mode === "read"
+        ? real.open(path, mode)
+        : Promise.reject(new RockpoolError(state.refusal, "The disk refuses")),
+  };
+  return { disk, state };
+}
+
+async function checkTwice({ health }: BlockStore): Promise<boolean> {
+  await health.check();
+  await health.check();
+  return health.canCache;
+}
+
+for (const isUnmounted of [false, true])
+  test(
+    isUnmounted ? "an unmounted RAM disk is not replaced" : "an emptied folder is used again",
+    () =>
+      inFolder(async (folder) => {
+        const { disk, state } = faultyDisk();
+        state.isInMemory = true;
+        const store = await open(folder, disk);
+        const fill = () => Promise.all([write(store, id(1), BYTES), cache(store, id(2), BYTES)]);
+        await fill();
+        rmSync(join(folder.path, "alluxioworker"), { recursive: true });
+        state.isInMemory = !isUnmounted;
+        assert.deepEqual([await checkTwice(store), store.usedBytes], [!isUnmounted, 0]);
+        state.isInMemory = true;
+        await store.health.check();
+        await fill();
+        await store.close();
+        const again = await open(folder);
+        for (const n of [1, 2]) assert.deepEqual(await read(again, id(n)), BYTES);
+        await again.close();
+      }),
+  );
+
+for (const [refusal, returns] of [
+  ["PERMISSION_DENIED", true],
+  ["DATA_LOSS", false],
+] as const)
+  test(`a directory that has failed with ${refusal} ${returns ? "returns" : "stays out"}`, () =>
+    inFolder(async (folder) => {
+      const { disk, state } = faultyDisk();
+      const store = await open(folder, disk);
+      await write(store, id(1), BYTES);
+      await cache(store, id(2), pattern(1 << 20, 2));
+      state.refusal = refusal;
+      for (const n of [3, 4, 5]) await assert.rejects(write(store, id(n), BYTES));
+      while (await checkTwice(store)) await new Promise(setImmediate);
+      assert.match(store.health.faults.join(), /alluxioworker is unusable.*The disk refuses/);
+      assert.deepEqual(store.blockIds(), [id(1)]);
+      state.refusal = null;
+      assert.deepEqual([await checkTwice(store), store.has(id(2))], [returns, returns]);
+      assert.deepEqual(await read(store, id(1)), BYTES);
+      await store.close();
+    }));
+
+test("a full disk is a fault only if others have filled it", () =>
+  inFolder(async (folder) => {
+    const { disk, state } = faultyDisk();
+    const store = await open(folder, disk, 2 * BYTES.length);
+    await write(store, id(1), BYTES);
+    state.freeBytes = 0;
+    assert.equal(await checkTwice(store), true);
+    await store.close();
+    const large = await open(folder, disk);
+    assert.equal(await checkTwice(large), false);
+    state.freeBytes = large.capacityBytes;
+    assert.equal(await checkTwice(large), true);
+    await large.close();
+  }));

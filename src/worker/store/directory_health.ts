@@ -1,0 +1,120 @@
+/**
+ * Checks the cache directories each second, and takes failed ones back into their tiers.
+ *
+ *     fault                         ends
+ *     others have filled the disk   when there is space again
+ *     emptied, or not writable      when its folders can be made and written
+ *     I/O errors                    with a restart, since such a disk must get no only replicas
+ *     failed at the start           with a restart, since its blocks may be another cluster's
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import { formatSize } from "../../common/units.ts";
+import type { Timer, Timers } from "../../world/ports.ts";
+import type { BlockStoreEvent } from "../api/worker_api.ts";
+import type { Directories } from "./directories.ts";
+import type { DirectoryQuotas } from "./directory_quotas.ts";
+import { type Disk, unlessOfDisk } from "./disk.ts";
+
+const CHECK_EVERY_MS = 1000;
+/** A directory is full when its disk leaves it less than this share of its quota… */
+const USABLE_SHARE_MIN = 0.25;
+/** …and has less free. Evictions must not end that state. */
+const FREE_BYTES = { toEnter: 8 * 1024 * 1024, toLeave: 1024 * 1024 * 1024 };
+
+type Parts = {
+  readonly directories: Directories;
+  readonly quotas: DirectoryQuotas;
+  readonly disk: Disk;
+  readonly timers: Timers;
+  readonly lose: (directory: number, error: RockpoolError) => Promise<void>;
+  /** Lists the blocks of a lost directory again. */
+  readonly relist: (directory: number) => Promise<void>;
+  readonly onEvent: (event: BlockStoreEvent) => void;
+};
+
+type Fault = { readonly kind: "full" | "unwritable" | "permanent"; readonly text: string };
+
+export class DirectoryHealth {
+  readonly #parts: Parts;
+  readonly #faults = new Map<number, Fault>();
+  /** Their folders were missing at the last check. Whoever removes them may still be at work. */
+  readonly #emptied = new Set<number>();
+  #timer: Timer | null = null;
+  #isClosed = false;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  get faults(): string[] {
+    return [...this.#faults.values()].map(({ text }) => text);
+  }
+
+  get canCache(): boolean {
+    return this.#faults.size < this.#parts.quotas.all.length;
+  }
+
+  /** Call once the directory's blocks are off the list. */
+  noteLost(directory: number, error: RockpoolError, isAtStart: boolean): void {
+    const kind = isAtStart || error.status === "DATA_LOSS" ? "permanent" : "unwritable";
+    const { root } = this.#parts.directories.at(directory);
+    const until = kind === "permanent" ? " until a restart" : "";
+    this.#faults.set(directory, { kind, text: `${root} is unusable${until}: ${error.message}` });
+  }
+
+  /** Checks again and again, until `close`. */
+  start(): void {
+    if (this.#isClosed) return;
+    const check = () => void this.check().then(() => this.start());
+    this.#timer = this.#parts.timers.after(CHECK_EVERY_MS, check);
+  }
+
+  /** Does not wait for a check, since a disk may hang. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  async check(): Promise<void> {
+    const { quotas } = this.#parts;
+    for (const directory of quotas.all) {
+      if (!quotas.isClosed(directory)) await this.#checkOpen(directory).catch(unlessOfDisk);
+      if (this.#faults.get(directory)?.kind === "unwritable" && !this.#isClosed)
+        await this.#restore(directory).catch(unlessOfDisk);
+    }
+  }
+
+  async #checkOpen(directory: number): Promise<void> {
+    const { directories, lose } = this.#parts;
+    const wasEmptied = this.#emptied.delete(directory);
+    if (await directories.at(directory).hasFolders()) return this.#checkSpace(directory);
+    if (wasEmptied) await lose(directory, new RockpoolError("NOT_FOUND", "Its folders are gone"));
+    else this.#emptied.add(directory);
+  }
+
+  async #checkSpace(directory: number): Promise<void> {
+    const { directories, quotas, disk } = this.#parts;
+    const files = directories.at(directory);
+    const freeBytes = await disk.freeBytes(files.root);
+    if (quotas.isClosed(directory)) return;
+    const quotaBytes = quotas.quotaBytes(directory);
+    const usableBytes = freeBytes + quotas.chargedBytes(directory) + files.spareBytes;
+    const freeBytesMin = this.#faults.delete(directory) ? FREE_BYTES.toLeave : FREE_BYTES.toEnter;
+    if (freeBytes >= freeBytesMin || usableBytes >= USABLE_SHARE_MIN * quotaBytes) return;
+    const text = `the disk of ${files.root} is full, and leaves the cache ${formatSize(usableBytes)} of ${formatSize(quotaBytes)}`;
+    this.#faults.set(directory, { kind: "full", text });
+  }
+
+  async #restore(directory: number): Promise<void> {
+    const { directories, quotas, relist, onEvent } = this.#parts;
+    if (await directories.hasLostRamDisk(directory)) return;
+    const files = directories.at(directory);
+    await files.restore();
+    await relist(directory);
+    if (this.#isClosed) return;
+    this.#faults.delete(directory);
+    quotas.reopen(directory);
+    onEvent({ kind: "directoryRestored", path: files.root });
+  }
+}
