@@ -49,7 +49,11 @@ export type Probe = {
  * @param hasReported whether it has sent a heartbeat meanwhile; until then it may only be paused
  * @returns null when there is no result
  */
-export async function probeLink(probe: Probe, wasSlow: boolean, hasReported: () => boolean): Promise<LinkResult | null> {
+export async function probeLink(
+  probe: Probe,
+  wasSlow: boolean,
+  hasReported: () => boolean,
+): Promise<LinkResult | null> {
   const { calls, suspect } = probe;
   const [one, other] = probe.witnesses;
   if (one === undefined || other === undefined)

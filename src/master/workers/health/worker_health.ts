@@ -178,7 +178,9 @@ export class WorkerHealth {
     const ids = new Set(live.map(({ id }) => id));
     for (const id of this.#checks.keys()) if (!ids.has(id)) this.#checks.delete(id);
     this.#eject(live.filter(({ isDecommissioned }) => !isDecommissioned));
-    const speeds = live.map(({ id }) => this.#checksOf(id).linkBytesPerSecond).sort((a, b) => a - b);
+    const speeds = live
+      .map(({ id }) => this.#checksOf(id).linkBytesPerSecond)
+      .sort((a, b) => a - b);
     // Traffic alone is no measure: a slow worker slows down all.
     if (this.#nowMs < this.#linkSpeed.untilMs) this.#noteLinkSpeed(speeds[speeds.length >> 1] ?? 0);
     const suspect = this.#isProbingLink ? undefined : this.#nextSuspect(live);
@@ -244,8 +246,7 @@ export class WorkerHealth {
     if (result === null) return link.abandon(this.#nowMs);
     this.#noteLinkSpeed(result.referenceBytesPerSecond);
     if (!result.isSlow) return this.#end(link, null);
-    if (wasSlow || this.#isBusy(checks))
-      return link.abandon(this.#nowMs);
+    if (wasSlow || this.#isBusy(checks)) return link.abandon(this.#nowMs);
     const speed = `${formatSize(Math.round(this.#linkSpeed.bytesPerSecond))}/s`;
     this.#end(link, `it sends at less than 1/${OUTLIER_FACTOR} of the other workers' ${speed}`);
   }
