@@ -31,6 +31,7 @@ export type RangeGet = {
   readonly signal: AbortSignal | undefined;
   /** Sees each head. @returns whether its body is wanted */
   readonly accepts: (head: ResponseHead) => boolean;
+  readonly onSend?: () => void;
 };
 
 type Connect = (onread: OnReadOpts) => Socket;
@@ -61,6 +62,7 @@ export class RangeConnections {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
     connection ??= new Connection(this.#connect);
+    get.onSend?.();
     const count = await connection.run(request, get, this.#timeoutMs);
     if (connection.isOpen) this.#idle.push(connection);
     return count;

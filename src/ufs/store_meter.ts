@@ -4,6 +4,8 @@
  * A request is a call of the driver, which may retry or page by itself. One that is cancelled, or
  * refused for its arguments, says nothing about the health of the store, and is not counted. A
  * denied one may concern one object or all of them, as with revoked keys, so a probe decides.
+ *
+ * `StoreSentRequests` counts the HTTP requests below those calls, which a bucket bills.
  * @module
  */
 
@@ -22,7 +24,7 @@ import type { UfsReader, UfsTree, UfsWriter, UnderFileSystem } from "./under_fil
 export const STALL_MS = 10_000;
 const PROBE_EVERY_MS = 10_000;
 const STORES_MAX = 1024;
-/** The usual page of a listing. Drivers do not tell their number of requests. */
+/** The usual page of a listing. */
 const PAGE_ENTRIES = 1000;
 const REASON_CHARS_MAX = 300;
 /** Drivers of buckets may answer for the root itself without a request. */
@@ -229,10 +231,16 @@ function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSyste
 export class StoreMeters {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #open: MountedUfs;
+  readonly #sentCountOf: (uri: string) => number | null;
   readonly #meters = new BoundedMap<string, StoreMeter>(STORES_MAX);
   readonly #metered = new WeakMap<UnderFileSystem, { uri: string; store: UnderFileSystem }>();
 
-  constructor(clock: Pick<Clock, "monotonicMs">, open: MountedUfs) {
+  constructor(
+    clock: Pick<Clock, "monotonicMs">,
+    open: MountedUfs,
+    sentCountOf: (uri: string) => number | null = () => null,
+  ) {
+    this.#sentCountOf = sentCountOf;
     this.#clock = clock;
     this.#open = open;
   }
@@ -268,7 +276,8 @@ export class StoreMeters {
   metrics() {
     return [...this.#meters.entries()].flatMap(([uri, meter]) => {
       const { counts, failure } = meter.read();
-      return Object.entries(counts).map(([name, value]) => {
+      const StoreSentRequests = this.#sentCountOf(uri) ?? counts.StoreRequests;
+      return Object.entries({ ...counts, StoreSentRequests }).map(([name, value]) => {
         const tags = new Map([["store", uri]]);
         if (name === "StoreRequests") tags.set("failure", failure);
         return { name, value, metricType: MetricType.COUNTER, tags };

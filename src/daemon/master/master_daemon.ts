@@ -163,8 +163,10 @@ class MasterDaemon implements Daemon {
     // If the system does not answer, the root gets a group with the user's name, so that the master
     // can start.
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
-    const storeMeters = new StoreMeters(world.clock, (uri, properties) =>
-      stores.at(uri, properties),
+    const storeMeters = new StoreMeters(
+      world.clock,
+      (uri, properties) => stores.at(uri, properties),
+      stores.sentCountOf,
     );
     const parts = createParts(this.#context, {
       place,

@@ -21,6 +21,7 @@ type Parts = {
   readonly textOf: (name: string) => string | null;
   readonly owner?: string | undefined;
   readonly uploads?: UploadBudget | undefined;
+  readonly onRequest?: (() => void) | undefined;
 };
 
 /**
@@ -30,7 +31,7 @@ type Parts = {
 export function openAzure(
   store: string,
   path: string,
-  { get, textOf, uploads, owner = userInfo().username }: Parts,
+  { get, textOf, uploads, onRequest, owner = userInfo().username }: Parts,
 ): UnderFileSystem {
   const [, scheme = "", container = "", host = ""] =
     /^(wasb|abfs)s?:\/\/([^@]+)@(.+)$/i.exec(store) ?? [];
@@ -57,6 +58,7 @@ export function openAzure(
     endpoint,
     dfsEndpoint,
     credentials,
+    onRequest,
   });
   return new S3UnderFileSystem(
     path,

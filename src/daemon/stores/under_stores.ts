@@ -3,8 +3,10 @@
  * protocol, Azure, and web servers.
  * @module
  */
+
 import { existsSync, readFileSync } from "node:fs";
 import { userInfo } from "node:os";
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { decodeText } from "../../common/decode_text.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { unreachable } from "../../common/invariant.ts";
@@ -269,6 +271,7 @@ const STORES_MAX = 1024;
 /** Creates one object for each root with its properties, and returns the same one each time. */
 export class UnderStores {
   readonly #byRoot = new Map<string, UnderFileSystem>();
+  readonly #sentCounts = new BoundedMap<string, number>(STORES_MAX);
   readonly #options: UnderStoreOptions;
   readonly #optionsOfMount: (properties: ReadonlyMap<string, string>) => UnderStoreOptions;
 
@@ -312,32 +315,55 @@ export class UnderStores {
     const known = this.#byRoot.get(key);
     if (known !== undefined) return known;
     const options = properties === null ? this.#options : this.#optionsOfMount(properties);
-    const store = open(location, options);
+    if (location.kind !== "local") this.#sentCounts.set(rootUri, this.sentCountOf(rootUri) ?? 0);
+    const store = open(location, options, () =>
+      this.#sentCounts.set(rootUri, (this.sentCountOf(rootUri) ?? 0) + 1),
+    );
     this.#byRoot.set(key, store);
     const [oldest] = this.#byRoot.keys();
     if (this.#byRoot.size > STORES_MAX && oldest !== undefined) this.#byRoot.delete(oldest);
     return store;
   }
+
+  /** The HTTP requests that were sent for a root; null for a local folder. */
+  readonly sentCountOf = (rootUri: string): number | null => {
+    return this.#sentCounts.get(rootUri) ?? null;
+  };
 }
 
-function open({ kind, store, path }: Location, options: UnderStoreOptions): UnderFileSystem {
+function open(
+  { kind, store, path }: Location,
+  options: UnderStoreOptions,
+  onRequest: () => void,
+): UnderFileSystem {
   switch (kind) {
     case "local":
       return new LocalUnderFileSystem(path, {
         ...{ notes: options.notes ?? null, disks: options.disks ?? null },
       });
     case "hdfs":
-      return new HdfsUnderFileSystem(path, hdfsOptionsOf(store, options), options.disks ?? null);
+      return new HdfsUnderFileSystem(
+        path,
+        { ...hdfsOptionsOf(store, options), onRequest },
+        options.disks ?? null,
+      );
     case "s3":
-      return new S3UnderFileSystem(path, s3OptionsOf(store, options));
+      return new S3UnderFileSystem(path, { ...s3OptionsOf(store, options), onRequest });
     case "azure": {
       const { settings = defaultOf, textOf = () => null, s3, uploads } = options;
-      return openAzure(store, path, { get: settings, textOf, uploads, owner: s3?.owner });
+      return openAzure(store, path, {
+        get: settings,
+        textOf,
+        uploads,
+        onRequest,
+        owner: s3?.owner,
+      });
     }
     case "web": {
       const { settings: get = defaultOf, s3 } = options;
       return new WebUnderFileSystem(path, {
         ...{ origin: store, owner: s3?.owner ?? userInfo().username },
+        onRequest,
         titles: get(ObjectStoreKeys.webTitles),
         silenceMaxMs: get(ObjectStoreKeys.webTimeout),
       });
@@ -346,7 +372,10 @@ function open({ kind, store, path }: Location, options: UnderStoreOptions): Unde
     case "oss":
     case "cos":
     case "obs":
-      return new S3UnderFileSystem(path, objectStoreOptionsOf(kind, store, options));
+      return new S3UnderFileSystem(path, {
+        ...objectStoreOptionsOf(kind, store, options),
+        onRequest,
+      });
     default:
       return unreachable(kind);
   }

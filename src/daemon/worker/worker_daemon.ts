@@ -237,7 +237,11 @@ class WorkerDaemon implements Daemon {
       forget: (key) => this.#temporaries?.forget(key),
     };
     const stores = UnderStores.of(configuration, notes, "worker", disks);
-    const meters = new StoreMeters(world.clock, (uri, properties) => stores.at(uri, properties));
+    const meters = new StoreMeters(
+      world.clock,
+      (uri, properties) => stores.at(uri, properties),
+      stores.sentCountOf,
+    );
     this.#worker = createWorker(this.#options, {
       kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,

@@ -29,7 +29,8 @@ const CACHE_COUNTERS: ReadonlyMap<string, keyof CacheUse> = new Map([
   ["ReadsCached", "savedRequests"],
 ]);
 const STORE_COUNTERS: ReadonlyMap<string, keyof StoreCounts> = new Map([
-  ["StoreRequests", "requests"],
+  ["StoreRequests", "calls"],
+  ["StoreSentRequests", "requests"],
   ["StoreErrors", "errors"],
   ["StoreTimedRequests", "timedRequests"],
   ["StoreTimedMs", "timedMs"],
@@ -43,6 +44,8 @@ const ADDED_REQUESTS: ReadonlyMap<string, 1 | -1> = new Map([
 ]);
 
 export class StoreCounts {
+  /** Of the driver, which may send any number of requests for one. */
+  calls = 0;
   requests = 0;
   errors = 0;
   timedRequests = 0;
@@ -68,6 +71,13 @@ type Source = { readonly counts: Map<string, number>; window: string | undefined
 
 function addTo<K>(sums: Map<K, number>, key: K, amount: number): void {
   sums.set(key, (sums.get(key) ?? 0) + amount);
+}
+
+/** Workers of 0.4.0 count only the calls of their drivers. */
+function withSentRequests(metrics: readonly Reported[]): readonly Reported[] {
+  if (metrics.some(({ name }) => name === "StoreSentRequests")) return metrics;
+  const calls = metrics.filter(({ name }) => name === "StoreRequests");
+  return [...metrics, ...calls.map((metric) => ({ ...metric, name: "StoreSentRequests" }))];
 }
 
 export class Activity {
@@ -104,7 +114,7 @@ export class Activity {
       source,
       metrics.filter(({ tags }) => tags.has("file")),
     );
-    for (const { name = "", value = 0, tags } of metrics) {
+    for (const { name = "", value = 0, tags } of withSentRequests(metrics)) {
       if (tags.has("file") || !Number.isFinite(value)) continue;
       const key = `${name} ${tags.get("store")}`;
       const before = source.counts.get(key) ?? 0;
@@ -219,7 +229,7 @@ export class Activity {
     store.totals[field] += increase;
     counts[field] += increase;
     if (field === "errors") store.failedMs = this.#clock.monotonicMs();
-    if (field !== "requests") return;
+    if (field !== "calls") return;
     const failure = tags.get("failure") ?? "";
     store.isDown = failure !== "";
     if (store.isDown) store.failure = failure;

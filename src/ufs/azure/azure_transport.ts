@@ -14,6 +14,8 @@ export type AzureLimits = {
   readonly socketsMax?: number;
   /** A call fails when the server sends nothing for this long. */
   readonly silenceMaxMs?: number;
+  /** Called for each HTTP request, including retries. */
+  readonly onRequest?: (() => void) | undefined;
 };
 
 const SOCKETS_MAX = 64;
@@ -39,7 +41,7 @@ const CODES: Readonly<Record<string, string>> = {
 
 /** @param token the current bearer token; null where the SDK signs, or the URL has a signature */
 export async function azureTransport(
-  { socketsMax = SOCKETS_MAX, silenceMaxMs = SILENCE_MAX_MS }: AzureLimits,
+  { socketsMax = SOCKETS_MAX, silenceMaxMs = SILENCE_MAX_MS, onRequest }: AzureLimits,
   token: () => string | null,
 ): Promise<IHttpClient> {
   const { toHttpHeadersLike } = await import("@azure/core-http-compat");
@@ -49,6 +51,7 @@ export async function azureTransport(
     async sendRequest(request) {
       const { method, body, abortSignal } = request;
       const bearer = token();
+      onRequest?.();
       const answer = await ask({
         method,
         url: new URL(request.url),

@@ -40,6 +40,8 @@ import { LostDataNodes } from "./lost_data_nodes.ts";
 export type WebHdfsOptions = {
   /** The name nodes' web servers: host:port for HTTP, https://host:port for HTTPS. */
   readonly nameNodes: readonly string[];
+  /** Called for each HTTP request, including retries. */
+  readonly onRequest?: (() => void) | undefined;
   /** File in PEM with the CA of HTTPS servers; null: those that the system trusts. */
   readonly caFile?: string | null;
   /** User name for all calls. HDFS without Kerberos does not check it. */
@@ -278,6 +280,7 @@ export class WebHdfsClient {
   }
 
   #request(url: URL, options: RequestOptions): ClientRequest {
+    this.#options.onRequest?.();
     if (url.protocol !== "https:") return request(url, { agent: this.#agent, ...options });
     this.#secureContext ??= createSecureContext({ ca: this.#ca ?? systemCas() });
     const secure = { agent: this.#secureAgent, secureContext: this.#secureContext };

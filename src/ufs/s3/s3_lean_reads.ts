@@ -64,13 +64,15 @@ function encodedKey(key: string): string {
 export class LeanReads {
   readonly #config: S3Client["config"];
   readonly #clock: StoreClock;
+  readonly #onRequest: () => void;
   #template: Template | null = null;
   #lists = true;
   #readsInPlace = true;
   /** By origin. They outlast templates. */
   readonly #ranges = new Map<string, RangeConnections>();
 
-  constructor(client: S3Client, clock: StoreClock) {
+  constructor(client: S3Client, clock: StoreClock, onRequest = () => {}) {
+    this.#onRequest = onRequest;
     this.#config = client.config;
     this.#clock = clock;
     client.middlewareStack.add(
@@ -136,7 +138,8 @@ export class LeanReads {
       return true;
     };
     const { target, headers } = signed;
-    const count = await template.ranges.get({ target, headers, into, signal, accepts });
+    const onSend = this.#onRequest;
+    const count = await template.ranges.get({ target, headers, into, signal, accepts, onSend });
     if (count === 0 && signal?.aborted !== true) this.#template = null;
     return count;
   }
@@ -203,6 +206,7 @@ export class LeanReads {
     const { connection } = template;
     const { method } = read;
     const { target, headers } = await this.#signed(template, read);
+    this.#onRequest();
     const send = connection.protocol === "https:" ? httpsRequest : httpRequest;
     return new Promise((resolve, reject) => {
       const request = send({ ...connection, method, path: target, headers }, resolve);

@@ -62,7 +62,7 @@ export function loadSdk(): Promise<{ readonly s3: typeof s3 }> {
 
 export async function load(options: S3Options): Promise<Loaded> {
   const { s3: sdk } = await loadSdk();
-  const { dialect = null } = options;
+  const { dialect = null, onRequest } = options;
   const endpoint = options.endpoint ?? (await (await setup()).overlookedEndpoint());
   const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
   const region = new BucketRegion(options.region ?? (await regionOfEnvironment(sdk)));
@@ -80,6 +80,7 @@ export async function load(options: S3Options): Promise<Loaded> {
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
   for (const one of [client, once]) {
     noticeErrors(one);
+    if (onRequest !== undefined) beforeSending(one, onRequest);
     if (options.paysRequests === true) beforeSigning(one, acceptCharges);
     if (isBucketEndpoint) beforeSigning(one, dropBucketFromPath);
     if (dialect === null) region.followIn(one);
@@ -89,7 +90,18 @@ export async function load(options: S3Options): Promise<Loaded> {
   if (attemptsMax > 1) retryWhileThrottled(client);
   const clock = new StoreClock();
   readDates(client, clock);
-  return { sdk, client, once, clock, lean: dialect?.sign ? null : new LeanReads(client, clock) };
+  const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest);
+  return { sdk, client, once, clock, lean };
+}
+
+function beforeSending(client: Client, notify: () => void): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      notify();
+      return next(args);
+    },
+    { step: "deserialize", name: "requestCounter", priority: "low" },
+  );
 }
 
 function readDates(client: Client, clock: StoreClock): void {

@@ -30,6 +30,8 @@ export type S3Options = MountEncryption & {
   /** Attempts of a call that fails, including the first. */
   readonly attemptsMax?: number;
   readonly socketsMax?: number;
+  /** Called for each HTTP request, including retries. */
+  readonly onRequest?: (() => void) | undefined;
   /** A call fails when the server sends nothing for this long. */
   readonly silenceMaxMs?: number;
   /** False for stores that cannot remove many objects in one call. */

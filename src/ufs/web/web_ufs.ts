@@ -28,6 +28,8 @@ import { entriesOf, isIndex, isIndexAt, pathIn } from "./web_index.ts";
 export type WebUfsOptions = {
   /** http://host:port */
   readonly origin: string;
+  /** Called for each HTTP request, including retries. */
+  readonly onRequest?: (() => void) | undefined;
   /** Words in the titles of pages that list a directory. */
   readonly titles: readonly string[];
   readonly silenceMaxMs: number;
@@ -113,6 +115,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
     const { silenceMaxMs } = this.#options;
     const sent = { "accept-encoding": "identity", ...headers };
     for (let url = first, hops = 0; ; hops++) {
+      this.#options.onRequest?.();
       const answer = await ask({ method, url, headers: sent, agents: this.#agents, silenceMaxMs });
       const { statusCode = 0, headers: given } = answer;
       const location = given.location ?? "";
