@@ -58,7 +58,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "master/leader",
   ],
   "master/services": [...BASE, "journal/api", "rpc", "master"],
-  "worker/api": [...WORDS, "rpc"],
+  "worker/api": [...WORDS, "rpc", "telemetry"],
   "worker/store": [...BASE, "worker/api"],
   "worker/masters": [...BASE, "rpc", "worker/api", "worker/store"],
   "worker/fetch": [...BASE, "ufs", "worker/api", "worker/store"],
@@ -83,6 +83,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   web: BASE,
   s3: [...BASE, "client", "web"],
   fuse: [...BASE, "client", "processes"],
+  "fuse/profile": [...BASE, "rpc", "fuse"],
   csi: [...BASE, "client", "rpc", "fuse", "processes"],
   rest: [...BASE, "client", "web", "s3"],
   // Runs in the browser: of the others it takes types alone, and what computes.

@@ -65,6 +65,7 @@ export interface TransportCall {
   onCancelled(tell: () => void): void;
   /** Whether the call's stream is still open after a round trip to the client. */
   isAwaited(): Promise<boolean>;
+  noteStoreWait?(ms: number): void;
 }
 
 export type Status = {
@@ -127,6 +128,10 @@ class ServerContext implements CallContext {
       this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
       if (performance.now() - begunMs <= promptMs) return;
     }
+  }
+
+  noteStoreWait(ms: number): void {
+    this.#call.noteStoreWait?.(ms);
   }
 
   get isCancelled(): boolean {

@@ -9,6 +9,7 @@
  * knows which calls may be repeated (see master_channel.ts).
  * @module
  */
+
 import { randomUUID } from "node:crypto";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { ConnectTimeout, connectHttp2, type Http2Client } from "../h2/client.ts";
@@ -17,6 +18,7 @@ import {
   SaslAuthenticationService,
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
+import { callTracer } from "./call_trace.ts";
 import { ClientCall, type ClientCallOptions, requestFields } from "./client_call.ts";
 import { asBuffer, MessagePull, MessagePush } from "./message_stream.ts";
 import { type MethodShape, VIA } from "./service.ts";
@@ -104,6 +106,7 @@ export interface RpcChannel {
 }
 
 const CONNECT_TIMEOUT_MS = 1000;
+const LOGIN_PATH = SaslAuthenticationService.methods.authenticate.path;
 const LOGIN_TIMEOUT_MS = 10_000;
 const MESSAGE_BYTES_MAX = 100 * 1024 * 1024;
 /** Alluxio's server requires a password, but accepts any. */
@@ -304,6 +307,8 @@ class Http2Channel implements RpcChannel {
       address: this.address,
       messageBytesMax: this.#options.messageBytesMax ?? MESSAGE_BYTES_MAX,
       deadlineMs,
+      // A login outlasts the work that has begun it.
+      tracer: path === LOGIN_PATH ? undefined : callTracer.getStore(),
       onMessages: handlers.onMessages,
       onEnd: (failure) => {
         signal?.removeEventListener("abort", cancel);

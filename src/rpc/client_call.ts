@@ -12,6 +12,7 @@ import { ErrorCode } from "../h2/frame.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
+import { type CallTracer, storeWaitOf, TRACE_HEADER } from "./call_trace.ts";
 import { REASON, reasonFromWire } from "./error_reason.ts";
 import { Inbox } from "./inbox.ts";
 import { prefixOf } from "./message_assembler.ts";
@@ -26,6 +27,7 @@ export type ClientCallOptions = {
   readonly address: string;
   readonly messageBytesMax: number;
   readonly deadlineMs?: number | undefined;
+  readonly tracer?: CallTracer | undefined;
   /** A message has come, or several. */
   readonly onMessages: () => void;
   /** Called once, at the end of the call. @param failure null for OK */
@@ -78,11 +80,20 @@ function timeoutField(deadlineMs: number): Buffer {
   return encodeFields([{ name: "grpc-timeout", value }]);
 }
 
+const TRACE_FIELD = encodeFields([TRACE_HEADER]);
+
+function takeNote(tracer: CallTracer, message: Buffer): boolean {
+  const ms = storeWaitOf(message);
+  if (ms !== null) tracer.noteStoreWait(ms);
+  return ms !== null;
+}
+
 export class ClientCall implements StreamHandler, MessageSource, MessageSink {
   readonly #options: ClientCallOptions;
   readonly #stream: Http2Stream;
   readonly #inbox: Inbox;
   readonly #deadline: NodeJS.Timeout | null = null;
+  readonly #endSpan: (() => void) | undefined;
   /** The last fields that came: the trailers, at the end. */
   #last: readonly Field[] = [];
   #isOver = false;
@@ -90,7 +101,9 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
 
   /** Sends the request's fields. The connection must allow a new stream. */
   constructor(options: ClientCallOptions) {
-    const { connection, fields, deadlineMs, messageBytesMax } = options;
+    const { connection, deadlineMs, messageBytesMax, tracer } = options;
+    const fields = tracer ? Buffer.concat([options.fields, TRACE_FIELD]) : options.fields;
+    this.#endSpan = tracer?.begin("call");
     this.#options = options;
     const stream = connection.open(this);
     this.#stream = stream;
@@ -98,6 +111,7 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
       messageBytesMax,
       memory: null,
       credit: (bytes) => stream.credit(bytes),
+      intercept: tracer && ((message) => takeNote(tracer, message)),
     });
     if (deadlineMs === undefined) stream.sendFields(fields, false);
     else {
@@ -175,6 +189,7 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
     if (this.#isOver) return;
     this.#isOver = true;
     if (this.#deadline !== null) clearTimeout(this.#deadline);
+    this.#endSpan?.();
     this.#options.onEnd(failure);
   }
 

@@ -13,6 +13,7 @@ import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import type { Standing } from "../tls/door.ts";
 import type { Status, TransportCall } from "./call_runner.ts";
+import { encodeStoreWait, TRACE_HEADER } from "./call_trace.ts";
 import { NO_REASON, REASON } from "./error_reason.ts";
 import { Inbox } from "./inbox.ts";
 import { type MessageMemory, prefixOf } from "./message_assembler.ts";
@@ -83,6 +84,7 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   readonly #stream: Http2Stream;
   readonly #origin: Origin;
   readonly #inbox: Inbox;
+  readonly #fields: readonly Field[];
   #tell: (() => void) | null = null;
   #hasAnswered = false;
   #isLate = false;
@@ -90,6 +92,7 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
 
   constructor(stream: Http2Stream, fields: readonly Field[], options: H2CallOptions) {
     this.#stream = stream;
+    this.#fields = fields;
     this.#origin = options.origin;
     this.standing = options.origin.standing;
     this.channelId = fieldOf(fields, "channel-id");
@@ -128,6 +131,11 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   async isAwaited(): Promise<boolean> {
     await this.#origin.roundTrips.make();
     return this.#stream.isOpen;
+  }
+
+  noteStoreWait(ms: number): void {
+    if (this.writable && fieldOf(this.#fields, TRACE_HEADER.name) === TRACE_HEADER.value)
+      this.write(encodeStoreWait(ms), () => {});
   }
 
   onCancelled(tell: () => void): void {

@@ -20,6 +20,8 @@ export type InboxOptions = {
   readonly credit: (bytes: number) => void;
   /** Called for each message when it is whole. */
   readonly onMessage?: (message: Buffer) => void;
+  /** Takes messages that are not for the reader. @returns whether this is one */
+  readonly intercept?: ((message: Buffer) => boolean) | undefined;
 };
 
 export class Inbox implements MessageSource {
@@ -36,7 +38,7 @@ export class Inbox implements MessageSource {
     this.#options = options;
     this.#assembler = new MessageAssembler(options.messageBytesMax, options.memory, (message) => {
       options.onMessage?.(message);
-      this.#waiting.push(message);
+      if (options.intercept?.(message) !== true) this.#waiting.push(message);
     });
   }
 

@@ -84,6 +84,7 @@ export function commandGroups(parts: ShellParts): Groups {
       [["doctor"], doctor],
       [["report", "cache", "nodes"], report],
       [["version"], version],
+      [["top"], async () => ({ top: (await import("./cluster/top.ts")).top })],
       [
         ["collect"],
         async () => ({

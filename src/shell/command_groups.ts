@@ -45,6 +45,7 @@ export const OLD_WORDS: Readonly<Record<string, readonly string[]>> = {
   mount: ["fuse", "mount"],
   unmount: ["fuse", "unmount"],
   umount: ["fuse", "unmount"],
+  top: ["info", "top"],
   login: ["token", "login"],
   logout: ["token", "logout"],
 };

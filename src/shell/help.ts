@@ -37,6 +37,7 @@ export const USAGE = `Usage: rockpool COMMAND [-Dkey=value ...] [arguments]
 
   fs COMMAND         files and directories: ls, mkdir, cat, cp, copyFromLocal, copyToLocal, mv, rm, …
   info COMMAND       the cluster: report, nodes, cache, doctor, collect, version
+  top                who uses the cache, and what they wait for
   fsadmin COMMAND    the administrator's commands of Alluxio 2.9
   conf COMMAND       properties and where they were set
   client COMMAND     Spark, Hadoop and other Java clients: setup, settings, relay
@@ -52,6 +53,7 @@ export const USAGE = `Usage: rockpool COMMAND [-Dkey=value ...] [arguments]
   login, logout      where users must prove who they are
   token COMMAND      tokens for logins: add, list, remove
   mount, unmount     a directory of the cluster as a folder of this host
+  fuse COMMAND       running mounts: stat, profile, restart
   master, worker     runs a daemon in the foreground
   proxy              runs the S3 API in the foreground
   completion SHELL   a script for bash or zsh that completes commands, options and paths

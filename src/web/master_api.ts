@@ -487,6 +487,14 @@ class MasterApi {
   #leading(request: WebRequest): (() => Promise<WebReply>) | null {
     const source = this.#source;
     switch (request.path) {
+      case "/api/v1/rockpool/activity":
+        return async () =>
+          apiJson(
+            source.activity(
+              Object.fromEntries(new URLSearchParams(request.search)),
+              source.settings().hasFileInfo,
+            ),
+          );
       case `${API}webui_browse`:
         return () => browse(request, source);
       case `${API}webui_data`:

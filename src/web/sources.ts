@@ -3,8 +3,10 @@
  * request.
  * @module
  */
+
 import type { Readable } from "node:stream";
 import type { ConfigurationEntry } from "../conf/configuration.ts";
+import type { ActivityQuery, ActivityReport } from "../telemetry/activity_report.ts";
 import type { HealthWithHistory } from "../telemetry/health_report.ts";
 import type { LevelControl } from "../telemetry/logger.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
@@ -88,6 +90,7 @@ export type CommonSource = {
 export type MasterSource = CommonSource & {
   readonly status: () => MasterStatus;
   readonly health: () => Promise<HealthWithHistory>;
+  readonly activity: (query: ActivityQuery, showsPaths: boolean) => ActivityReport;
   readonly files: FileBrowser;
   /** Transfers the leadership to the member with that journal address. */
   readonly elect: (address: string) => Promise<void>;

@@ -245,6 +245,16 @@ export function masterSource(
     status: () => ({ ...MASTER, ...status }),
     files: new OneFile(),
     elect: async (address) => void elected.push(address),
+    activity: () => ({
+      atMs: 0,
+      durationMs: 0,
+      onlyUser: null,
+      clients: [],
+      directories: [],
+      operations: [],
+      workers: [],
+      stores: [],
+    }),
     health: async () => ({
       problems: [],
       cache: { hitBytes: 0, missBytes: 0, savedRequests: 0 },

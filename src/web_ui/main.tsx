@@ -2,11 +2,13 @@
  * The web UI of a master or a worker: the frame of all pages, and the choice of the page to show.
  * @module
  */
+
 import { render } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { MasterStatus, StatusDocument } from "../web/api_types.ts";
 import { Badge, type Mood, Notice } from "./components.tsx";
 import { duration } from "./format.ts";
+import { ActivityPage } from "./pages/activity.tsx";
 import { BrowsePage, DataPage } from "./pages/browse.tsx";
 import { MastersPage, MountsPage, WorkersPage } from "./pages/cluster.tsx";
 import { MetricsPage } from "./pages/metrics.tsx";
@@ -22,6 +24,7 @@ type Pages = readonly (readonly [page: string, name: string])[];
 
 const MASTER_PAGES: Pages = [
   ["overview", "Overview"],
+  ["activity", "Activity"],
   ["browse", "Browse"],
   ["data", "In-Alluxio data"],
   ["workers", "Workers"],
@@ -151,6 +154,8 @@ function Page({
     );
   const { master } = status;
   switch (page) {
+    case "activity":
+      return <ActivityPage query={query} />;
     case "browse":
       return <BrowsePage uploads={uploads} query={query} hasActions={settings.hasActions} />;
     case "data":

@@ -29,7 +29,7 @@ import type { RpcServer } from "../rpc/service.ts";
 import type { ServerTls } from "../tls/door.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
 import type { World } from "../world/ports.ts";
-import { ReadMeter } from "./api/read_meter.ts";
+import { EDGE, UsageMeter } from "./api/usage_meter.ts";
 import type { BlockAddress, WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";
 import { Fetcher } from "./fetch/fetcher.ts";
@@ -46,7 +46,7 @@ import { type MasterAddress, type MasterStatus, MasterSync } from "./masters/mas
 import { PlacementId } from "./masters/placement_id.ts";
 import { ServiceState } from "./masters/service_state.ts";
 import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
-import { fileMetrics, workerMetrics } from "./masters/worker_metrics.ts";
+import { workerMetrics } from "./masters/worker_metrics.ts";
 import { Handover } from "./peers/handover.ts";
 import { Members } from "./peers/members.ts";
 import { workerPeersTable } from "./peers/peer_service.ts";
@@ -355,12 +355,12 @@ async function open(
   const access = drain.guard(
     options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS,
   );
-  const reads = new ReadMeter(counters, world);
+  const usage = new UsageMeter(counters, world);
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
     leaderCalls,
     clock,
-    reads,
+    usage,
     receipts: new Receipts(),
     localWrites: new LocalWrites(timers),
   };
@@ -461,7 +461,6 @@ async function open(
   await readers?.start();
   const metrics = () => [
     ...workerMetrics(address.host ?? options.hostname, counters),
-    ...fileMetrics(reads.window()),
     ...(deps.storeMetrics?.() ?? []),
   ];
   const link = new LinkMeter(clock);
@@ -475,7 +474,7 @@ async function open(
   });
   const placementId = new PlacementId(foldersOf(options));
   sync = syncWith(
-    { ...options, metrics, isDecommissioned, placementId, condition },
+    { ...options, metrics, usage, isDecommissioned, placementId, condition },
     { leader, store, home, world, onEvent },
     address,
   );
@@ -517,7 +516,11 @@ async function open(
     openBlock(blockId) {
       const onRead = (lengthBytes: number) => {
         counters.bytesReadLocal += lengthBytes;
-        reads.record(blockId, lengthBytes, true);
+        usage.countRead(
+          usage.addRead(EDGE, blockId, "cache", lengthBytes, 0),
+          "cache",
+          lengthBytes,
+        );
       };
       return openVerifiedBlock(blockId, { store, slots, kernels, joiner, onRead });
     },
@@ -552,7 +555,7 @@ function alluxioRoutingOf({ fetch }: WorkerOptions): Routing {
 
 function syncWith(
   options: WorkerOptions &
-    Pick<MasterLinkOptions, "metrics" | "isDecommissioned" | "placementId" | "condition">,
+    Pick<MasterLinkOptions, "metrics" | "usage" | "isDecommissioned" | "placementId" | "condition">,
   deps: {
     readonly leader: Leader;
     readonly store: BlockStore;

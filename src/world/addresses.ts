@@ -38,6 +38,12 @@ export async function isLoopbackHost(host: string): Promise<boolean> {
   return addresses !== null && addresses.length > 0 && addresses.every(isLoopbackAddress);
 }
 
+export function ownAddresses(): readonly string[] {
+  return Object.values(networkInterfaces()).flatMap((one = []) =>
+    one.map(({ address }) => address),
+  );
+}
+
 /**
  * The first address of this machine that others can reach, IPv4 before IPv6; null without a
  * network.

@@ -18,6 +18,7 @@ const skip = missingBrowser();
 const EVIL = "<img src=x onerror=document.title='pwned'>.txt";
 const MASTER_PAGES = [
   ["overview", "Overview"],
+  ["activity", "Activity"],
   ["browse", "Browse"],
   ["data", "In-Alluxio data"],
   ["workers", "Workers"],
@@ -293,6 +294,31 @@ test("light and dark follow the system until the user chooses, and the choice st
   await page.reload();
   await page.getByRole("heading", { level: 1, name: "Overview" }).waitFor();
   await cluster.until("the choice is in force", async () => (await back()) === light);
+  await tab.close();
+});
+
+test("the Activity page follows a job, and narrows to its directory", { skip }, async () => {
+  const tab = await Tab.open(browser, {});
+  const { page } = tab;
+  await tab.show(await leaderWeb(), "activity?last=1h", "Activity");
+  const rows = (table: string) => page.getByLabel(`Activity of ${table}`).locator("tbody tr");
+  const directory = `/job/${EVIL}`;
+  await cluster.cli("fs", "mkdir", directory);
+  await cluster.cli("fs", "copyFromLocal", join(folder, "text"), `${directory}/part`);
+  await cluster.cli("fs", "cat", `${directory}/part`);
+  const job = rows("directories").filter({ hasText: EVIL });
+  for (const head of ["Written", "Read locally"])
+    await job.locator(`[data-head="${head}"]`).getByText("18 B").waitFor();
+  assert.deepEqual(await tab.cutOff(), []);
+  await tab.shot("activity-job");
+  await job.getByRole("link").click();
+  await rows("directories").nth(1).waitFor({ state: "detached" });
+  await rows("clients").getByText(`${cluster.user}@127.0.0.1`).waitFor();
+  await page.getByLabel("Sort by").selectOption("read");
+  await rows("operations").first().getByText("readLocal").waitFor();
+  await page.getByRole("link", { name: "show all paths" }).click();
+  await rows("directories").nth(1).waitFor();
+  await cluster.cli("fs", "rm", "-R", "/job");
   await tab.close();
 });
 

@@ -95,6 +95,7 @@ function ownerOf(line: string): string {
  */
 const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.BlockHeartbeatPOptions 1000 isDecommissioned optional bool -",
+  "field alluxio.grpc.block.BlockHeartbeatPOptions 1011 usage repeated rockpool.usage.FileUsage -",
   "field alluxio.grpc.block.RegisterWorkerPOptions 1000 isDecommissioned optional bool -",
   "field alluxio.grpc.block.RegisterWorkerPOptions 1001 placementId optional int64 -",
   "field alluxio.grpc.block.WorkerInfo 1000 placementId optional int64 -",

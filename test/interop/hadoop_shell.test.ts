@@ -127,6 +127,18 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     await round("single");
   });
 
+  test("top shows its writes, and its short-circuit reads as an estimate", async () => {
+    await shell.configure({ "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}` });
+    await writeFile(join(folder, "part"), Buffer.alloc(2048));
+    ok(await shell.fs("-mkdir", "/job"), "mkdir");
+    ok(await shell.fs("-put", join(folder, "part"), "/job/part"), "put");
+    ok(await shell.fs("-cat", "/job/part"), "cat");
+    await cluster.until("the worker has reported", async () => {
+      const { stdout } = await cluster.cli("top", "--last", "1h", "/job");
+      return /^\/job +\d+ +2\.0K +~2\.0K /m.test(stdout);
+    });
+  });
+
   test("every command works with hosts parted by commas", async () => {
     await shell.configure({ "fs.defaultFS": `alluxio://${cluster.masters.join(",")}` });
     await round("commas");

@@ -103,6 +103,28 @@ describe("a fleet of four hosts", { skip }, () => {
     return { epoch, bytes: count * SAMPLE.length };
   }
 
+  test("the activity report has the requests and bytes that the bucket has served", async (context) => {
+    const [files] = await connect(context);
+    const folder = (await data.copies(SAMPLE, 20))();
+    for (const { path } of await files.listStatus(folder)) await files.readFile(path);
+    await files.writeFile(`${folder}/new`, MODEL, { writeType: "THROUGH" });
+    await files.rename(`${folder}/new`, `${folder}/renamed`);
+    let requests = 0;
+    await until("the counts agree", async () => {
+      requests += (await store.takeCounts()).requests;
+      const {
+        stores,
+        directories: [row],
+      } = await files.admin.activity({ last: "1h", path: folder });
+      return (
+        stores[0]?.requests === requests &&
+        row?.storeBytes === 20 * SAMPLE.length &&
+        row.writtenBytes === MODEL.length
+      );
+    });
+    await emptyCaches(files);
+  });
+
   test("a cold model leaves the bucket once, crosses each link once, and then stays", async (context) => {
     const clients = await connect(context);
     const path = `${(await data.copies(MODEL, 1))()}/0`;

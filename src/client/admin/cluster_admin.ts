@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ignoring } from "../../common/errors.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
@@ -13,11 +13,13 @@ import { FileSystemMasterClientService } from "../../proto/gen/file_system_maste
 import { MetaMasterClientService } from "../../proto/gen/meta_master.ts";
 import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
 import {
+  ClusterActivity,
   type GetOnlyCopiesResponse,
   type GetStoreChangesResponse,
   type StoreChange,
   UnderStoreAdmin,
 } from "../../proto/gen/rockpool_internal.ts";
+import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
 import type { HealthReport } from "../../telemetry/health_report.ts";
 import type { MasterPort, WorkerPort } from "../ports.ts";
 
@@ -145,6 +147,22 @@ export class ClusterAdmin {
   async health(): Promise<HealthReport | null> {
     const { json } = await this.#masters.unary(UnderStoreAdmin.methods.GetHealth, {}, null);
     return JSON.parse(json) as HealthReport | null; // as the master wrote it
+  }
+
+  /** Who uses the cluster, and what they wait for. Only administrators see other users. */
+  async activity(query: ActivityQuery = {}): Promise<ActivityReport> {
+    try {
+      const { json } = await this.#masters.unary(ClusterActivity.methods.GetActivity, query, null);
+      return JSON.parse(json) as ActivityReport; // as the master wrote it
+    } catch (cause) {
+      if (!isRockpoolError(cause, "UNIMPLEMENTED")) throw cause;
+      throw new RockpoolError(
+        "UNIMPLEMENTED",
+        "The leader reports no activity",
+        "Upgrade the masters to 0.5.0",
+        { cause },
+      );
+    }
   }
 
   /** Retries these changes, or gives them up. @returns the ids for which neither was possible */

@@ -2,10 +2,11 @@
  * Implements the ports of this library with gRPC.
  * @module
  */
-import { randomUUID } from "node:crypto";
 
+import { randomUUID } from "node:crypto";
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { type CallTracer, callTracer } from "../../rpc/call_trace.ts";
 import {
   type BidiCall,
   type Credentials,
@@ -29,6 +30,15 @@ const RETRY_PAUSE_MAX_MS = 200;
 /** After a partition, a new connection is made much sooner than an old one recovers. */
 const PING_SILENCE_MS = 6000;
 
+async function* traced<S>(messages: AsyncIterable<S>, tracer: CallTracer): AsyncGenerator<S> {
+  const end = tracer.begin("leader");
+  try {
+    yield* messages;
+  } finally {
+    end();
+  }
+}
+
 class MasterConnection implements MasterPort {
   readonly #channel: MasterChannel;
 
@@ -45,7 +55,13 @@ class MasterConnection implements MasterPort {
     // A cast, because TypeScript does not resolve NoInfer of a type parameter. The type is the
     // same.
     const given = request as NoInfer<QInit>;
-    return this.#channel.unary(method, given, { signal: signal ?? undefined, settleMs });
+    const call = () =>
+      this.#channel.unary(method, given, { signal: signal ?? undefined, settleMs });
+    const tracer = callTracer.getStore();
+    if (tracer === undefined) return call();
+    return method.isLongPoll
+      ? callTracer.run(undefined, call)
+      : call().finally(tracer.begin("leader"));
   }
 
   stream<Q, S, QInit, SInit>(
@@ -54,7 +70,9 @@ class MasterConnection implements MasterPort {
     signal: Signal,
   ): AsyncIterable<S> {
     const given = request as NoInfer<QInit>; // as above
-    return this.#channel.serverStream(method, given, { signal: signal ?? undefined });
+    const messages = this.#channel.serverStream(method, given, { signal: signal ?? undefined });
+    const tracer = callTracer.getStore();
+    return tracer === undefined ? messages : traced(messages, tracer);
   }
 
   leaderAddress(): string | null {

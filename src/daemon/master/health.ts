@@ -5,6 +5,7 @@
  * probes a store only while it is down or persists fail, and while somebody asks for the report.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError } from "../../common/errors.ts";
@@ -12,38 +13,32 @@ import type { WorkerId } from "../../common/ids.ts";
 import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
 import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
 import { problemsOf } from "../../master/health/problems.ts";
+import { queryUsage, type Viewer } from "../../master/health/usage_query.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
+import type { FileUsage } from "../../proto/gen/file_usage.ts";
+import type { CallContext } from "../../rpc/service.ts";
+import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
 import type {
   Backlog,
   DegradedWorker,
   HealthReport,
-  HotDirectory,
   StoreHealth,
 } from "../../telemetry/health_report.ts";
 import type { MasterStatus } from "../../web/api_types.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { MasterParts } from "./parts.ts";
+import { MasterUsage, readOr } from "./usage.ts";
 
-const HOT_DIRECTORIES_MAX = 10;
 const PROBE_EVERY_MS = 5000;
 const PROBES_MAX = 1024;
 const COUNT_PAUSE_MS = 20;
 /** Workers that started this shortly before a master belong to the same start of the cluster. */
 const SAME_START_MS = 60_000;
 
-/** Reads rows, which are away while a checkpoint replaces them. */
-function readOr<T>(fallback: T, read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (isRockpoolError(error)) return fallback;
-    throw error;
-  }
-}
-
 export class MasterHealth {
   readonly activity: Activity;
+  readonly usage: MasterUsage;
   readonly #world: World;
   readonly #parts: MasterParts;
   readonly #startedMs: number;
@@ -59,15 +54,15 @@ export class MasterHealth {
     this.#world = world;
     this.#parts = parts;
     this.#startedMs = world.clock.wallMs();
-    this.activity = new Activity(world, (id) =>
-      readOr(null, () => parts.state.view.inode(id)?.parentId ?? null),
-    );
+    this.activity = new Activity(world.clock);
+    this.usage = new MasterUsage(world, parts);
   }
 
   start(): void {
     this.#timer = this.#world.timers.after(INTERVAL_MS, () => {
       this.#noteOwnRequests();
       this.activity.endInterval(this.#backlog.fileCount);
+      this.usage.endPeriod();
       void this.#countBacklog();
       for (const mount of this.mounts()) if (this.#isInDoubt(mount)) void this.#probe(mount);
       this.start();
@@ -79,7 +74,8 @@ export class MasterHealth {
     this.#timer = null;
   }
 
-  noteWorker(workerId: WorkerId, metrics: readonly Reported[]): void {
+  noteWorker(workerId: WorkerId, metrics: readonly Reported[], usage: readonly FileUsage[]): void {
+    this.usage.noteWorker(workerId, usage, metrics);
     const hasPast = () =>
       this.#parts.blocks
         .workers()
@@ -90,11 +86,12 @@ export class MasterHealth {
   }
 
   /** Alluxio's clients report to the leader how their counters grew since their last report. */
-  noteClient(metrics: readonly Reported[]): void {
+  noteClient(metrics: readonly Reported[], context: CallContext): void {
     for (const { name, value = 0 } of metrics) {
       if (name !== "BytesReadLocal" || !Number.isSafeInteger(value) || value < 0) continue;
       this.#clientBytes += value;
       this.activity.addShortCircuit(value);
+      this.usage.noteShortCircuit(context, value);
     }
   }
 
@@ -117,14 +114,17 @@ export class MasterHealth {
     return { fileCount, bytes, oldestAgeMs: Math.max(0, this.#world.clock.wallMs() - oldestMs) };
   }
 
-  hotDirectories(): readonly HotDirectory[] {
-    const found: HotDirectory[] = [];
-    for (const [id, bytes] of this.activity.hottest()) {
-      const path = readOr(null, () => this.#parts.state.view.pathOf(id));
-      if (path !== null) found.push({ path, readBytes: Math.round(bytes) });
-      if (found.length === HOT_DIRECTORIES_MAX) break;
-    }
-    return found;
+  /** @throws RockpoolError INVALID_ARGUMENT */
+  activityReport(query: ActivityQuery, viewer: Viewer): ActivityReport {
+    this.#noteOwnRequests();
+    const tables = queryUsage(this.usage.history, query, viewer);
+    const stores = this.mounts()
+      .map(({ path, ufsUri }) => ({
+        path,
+        requests: this.activity.requestsWithin(ufsUri, tables.durationMs),
+      }))
+      .filter(({ path, requests }) => requests > 0 && viewer.maySee(path));
+    return { atMs: this.#world.clock.wallMs(), ...tables, stores };
   }
 
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */
@@ -162,7 +162,7 @@ export class MasterHealth {
       addedRequests: this.activity.addedRequests(),
       backlog,
       stores,
-      hotDirectories: this.hotDirectories(),
+      hotDirectories: this.usage.hotDirectories(),
     };
   }
 

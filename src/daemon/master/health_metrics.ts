@@ -132,7 +132,7 @@ export function healthFamilies(health: MasterHealth, { live }: DaemonContext): r
       label: "path",
       read: () =>
         arePathsPublic()
-          ? health.hotDirectories().map(({ path, readBytes }) => [path, readBytes])
+          ? health.usage.hotDirectories().map(({ path, readBytes }) => [path, readBytes])
           : [],
     },
   ];

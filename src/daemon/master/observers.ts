@@ -94,10 +94,17 @@ export class MasterObservers {
       isServing: this.#parts.isServing,
       permissionOf: (path) => (this.audit === null ? null : this.#permissionOf(path)),
       onCall: (call) => {
+        this.health.usage.noteCall(call);
         if (this.audit !== null) this.#recordAudit(this.audit, call, authentication);
         if (this.#slowMs > 0 && call.tookMs >= this.#slowMs) this.#logSlow(call);
       },
     };
+  }
+
+  /** For calls that are accounted, and not logged. */
+  usageWatch(): CallWatchOptions {
+    const onCall = (call: WatchedCall) => this.health.usage.noteCall(call);
+    return { ...this.callWatch(), permissionOf: () => null, onCall };
   }
 
   async close(): Promise<void> {

@@ -16,12 +16,14 @@ import type { MasterFacts, MasterServicePorts } from "../../master/services/port
 import { masterServices } from "../../master/services/services.ts";
 import { inTurns } from "../../master/services/user_turns.ts";
 import { findOnlyCopies } from "../../master/workers/only_copies.ts";
+import { FileEdits } from "../../proto/gen/edits.ts";
 import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
 import { Posix } from "../../proto/gen/posix.ts";
+import { ClientSessions } from "../../proto/gen/sessions.ts";
 import type { RpcServerOptions } from "../../rpc/call_runner.ts";
 import { openRpcServer } from "../../rpc/open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../../rpc/sasl.ts";
-import type { RpcServer } from "../../rpc/service.ts";
+import type { RpcServer, ServiceTable } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import {
   type DaemonContext,
@@ -120,8 +122,10 @@ function servicePorts(
     workerMetrics: watch.workerMetrics,
     workerHealth: parts.workerHealth,
     health: {
-      noteWorker: (workerId, metrics) => watch.health.noteWorker(workerId, metrics),
-      noteClient: (metrics) => watch.health.noteClient(metrics),
+      noteWorker: (...report) => watch.health.noteWorker(...report),
+      noteClient: (...report) => watch.health.noteClient(...report),
+      activity: (query, viewer) =>
+        watch.health.activityReport(query, watch.health.usage.viewerOf(viewer)),
       async report() {
         const { census, health } = watch;
         // A census from before the workers registered takes their files for lost.
@@ -147,6 +151,15 @@ function servicePorts(
     },
     nowMs: () => world.clock.wallMs(),
   };
+}
+
+function observed(table: ServiceTable, watch: MasterObservers): ServiceTable {
+  if (table.name === FileSystemMasterClientService.name || table.name === Posix.name)
+    return inTurns(watched(table, watch.callWatch()), watch.turns);
+  if (table.name !== ClientSessions.name && table.name !== FileEdits.name) return table;
+  // The leader holds these two back on purpose.
+  const { Heartbeat, TestLock } = ClientSessions.methods;
+  return watched(table, watch.usageWatch(), [Heartbeat.path, TestLock.path]);
 }
 
 /** The server, not listening yet. */
@@ -192,10 +205,6 @@ export async function masterRpcServer(
   const server = await openRpcServer(transport, { ...options, authenticator });
   if (hasLogins) server.addService(sasl.table());
   for (const table of masterServices(servicePorts(context, parts, page, readings, watch)))
-    server.addService(
-      table.name === FileSystemMasterClientService.name || table.name === Posix.name
-        ? inTurns(watched(table, watch.callWatch()), watch.turns)
-        : table,
-    );
+    server.addService(observed(table, watch));
   return server;
 }

@@ -130,6 +130,8 @@ export async function startMasterWeb(
                 history: watch.health.activity.history,
               };
             },
+            activity: (query, showsPaths) =>
+              watch.health.activityReport(query, { user: null, maySee: () => showsPaths }),
             files: new WebFiles(
               { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
               client,

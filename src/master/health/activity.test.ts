@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { InodeId } from "../../common/ids.ts";
 import { Activity, INTERVAL_MS, type Reported } from "./activity.ts";
 
 const metric = (name: string, value: number, tags: Record<string, string> = {}) => ({
@@ -12,10 +11,7 @@ const metric = (name: string, value: number, tags: Record<string, string> = {}) 
 function setUp() {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
-  const activity = new Activity(
-    { clock, random: { uint32: () => 0 } },
-    (id) => (id / 10n) as InodeId,
-  );
+  const activity = new Activity(clock);
   return {
     activity,
     report: (source: string, ...metrics: readonly Reported[]) =>
@@ -37,16 +33,14 @@ test("increases count for an hour, over a worker's restart, and without its past
   assert.equal(activity.history.length, 360);
 });
 
-test("a window of file reads counts once, by directory", () => {
+test("requests are those sent, or the calls of a worker that does not count them", () => {
   const { activity, report, pass } = setUp();
-  const read = (file: string, bytes: number) =>
-    metric("FileBytesRead", bytes, { file, window: "1" });
-  for (const source of ["a", "a", "b"]) report(source, read("21", 5), read("11", 3), read("12", 4));
-  pass(INTERVAL_MS);
-  assert.deepEqual(activity.hottest(), [
-    [1n, 14],
-    [2n, 10],
-  ]);
+  const store = { store: "s3://b" };
+  report("a", metric("StoreRequests", 1, store), metric("StoreSentRequests", 20, store));
+  pass(2 * INTERVAL_MS);
+  report("b", metric("StoreRequests", 3, store));
+  assert.equal(activity.requestsWithin("s3://b", 2 * INTERVAL_MS), 23);
+  assert.equal(activity.requestsWithin("s3://b", INTERVAL_MS), 3);
 });
 
 test("a store is down until any process reaches it, and degraded for a minute", () => {

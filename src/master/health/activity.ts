@@ -6,10 +6,8 @@
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
-import type { InodeId } from "../../common/ids.ts";
 import type { Metric } from "../../proto/gen/common.ts";
 import type { CacheUse, HistoryPoint, StoreHealth } from "../../telemetry/health_report.ts";
-import { Heat } from "../../world/heat.ts";
 import type { World } from "../../world/ports.ts";
 
 export const INTERVAL_MS = 10_000;
@@ -17,8 +15,6 @@ const RECENT_MS = 60_000;
 const INTERVALS_MAX = 3_600_000 / INTERVAL_MS;
 const SOURCES_MAX = 10_000;
 const STORES_MAX = 1024;
-/** Files that are sampled during an interval, and those whose directories are kept of it. */
-const FILES = { max: 4096, kept: 128 };
 
 export type Reported = Pick<Metric, "name" | "value" | "tags">;
 
@@ -53,10 +49,10 @@ export class StoreCounts {
 }
 
 class Interval {
+  begunMs = 0;
   addedRequests = 0;
   readonly cache = { hitBytes: 0, missBytes: 0, savedRequests: 0 };
   readonly stores = new Map<string, StoreCounts>();
-  readonly bytesByDirectory = new Map<InodeId, number>();
 }
 
 class Store {
@@ -64,13 +60,6 @@ class Store {
   isDown = false;
   failure: string | null = null;
   failedMs = Number.NEGATIVE_INFINITY;
-}
-
-/** The previous report of a process. */
-type Source = { readonly counts: Map<string, number>; window: string | undefined };
-
-function addTo<K>(sums: Map<K, number>, key: K, amount: number): void {
-  sums.set(key, (sums.get(key) ?? 0) + amount);
 }
 
 /** Workers of 0.4.0 count only the calls of their drivers. */
@@ -82,43 +71,30 @@ function withSentRequests(metrics: readonly Reported[]): readonly Reported[] {
 
 export class Activity {
   readonly #clock: World["clock"];
-  readonly #directoryOf: (fileId: InodeId) => InodeId | null;
-  readonly #sources = new BoundedMap<string, Source>(SOURCES_MAX);
+  /** The previous report of each process. */
+  readonly #sources = new BoundedMap<string, Map<string, number>>(SOURCES_MAX);
   readonly #stores = new BoundedMap<string, Store>(STORES_MAX);
-  readonly #files: Heat<InodeId>;
   #current = new Interval();
-  #begunMs: number;
   /** Oldest first; the last one is the current one. */
   #intervals = [this.#current];
   #history: readonly HistoryPoint[] = [];
-  /** Computed on demand, once for each interval. */
-  #hottest: readonly (readonly [InodeId, number])[] | null = null;
 
-  constructor(
-    { clock, random }: Pick<World, "clock" | "random">,
-    directoryOf: (fileId: InodeId) => InodeId | null,
-  ) {
+  constructor(clock: World["clock"]) {
     this.#clock = clock;
-    this.#directoryOf = directoryOf;
-    this.#files = new Heat(FILES.max, random);
-    this.#begunMs = clock.monotonicMs();
+    this.#current.begunMs = clock.monotonicMs();
   }
 
   /** @param hasPast whether the first report of this process has counts from before the history */
   report(sourceId: string, metrics: readonly Reported[], hasPast: () => boolean): void {
     const known = this.#sources.get(sourceId);
-    const source = known ?? { counts: new Map(), window: undefined };
+    const source = known ?? new Map<string, number>();
     const isBaseline = known === undefined && hasPast();
     this.#sources.set(sourceId, source);
-    this.#bookFiles(
-      source,
-      metrics.filter(({ tags }) => tags.has("file")),
-    );
     for (const { name = "", value = 0, tags } of withSentRequests(metrics)) {
-      if (tags.has("file") || !Number.isFinite(value)) continue;
+      if (!Number.isFinite(value)) continue;
       const key = `${name} ${tags.get("store")}`;
-      const before = source.counts.get(key) ?? 0;
-      source.counts.set(key, value);
+      const before = source.get(key) ?? 0;
+      source.set(key, value);
       // A count falls when its process restarts.
       const increase = value < before ? value : value - before;
       if (increase > 0 && !isBaseline) this.#book(name, tags, increase);
@@ -132,23 +108,18 @@ export class Activity {
 
   /** Must be called every {@link INTERVAL_MS}. */
   endInterval(backlogFileCount: number): void {
-    const { cache, stores, bytesByDirectory } = this.#current;
-    for (const [fileId, bytes] of this.#files.drain(FILES.kept)) {
-      const directory = this.#directoryOf(fileId);
-      if (directory !== null) addTo(bytesByDirectory, directory, bytes);
-    }
+    const { cache, stores, begunMs } = this.#current;
     const latencyMs = Object.fromEntries(
       [...stores]
         .filter(([, counts]) => counts.timedRequests > 0)
         .map(([uri, counts]) => [uri, counts.timedMs / counts.timedRequests]),
     );
-    const durationMs = this.#clock.monotonicMs() - this.#begunMs;
+    const durationMs = this.#clock.monotonicMs() - begunMs;
     const point = { ...cache, atMs: this.#clock.wallMs(), durationMs, backlogFileCount, latencyMs };
     this.#history = [...this.#history, point].slice(-INTERVALS_MAX);
-    this.#begunMs += durationMs;
     this.#current = new Interval();
+    this.#current.begunMs = begunMs + durationMs;
     this.#intervals = [...this.#intervals.slice(-INTERVALS_MAX), this.#current];
-    this.#hottest = null;
   }
 
   get history(): readonly HistoryPoint[] {
@@ -169,16 +140,6 @@ export class Activity {
   addedRequests(): number {
     const sum = this.#intervals.reduce((total, { addedRequests }) => total + addedRequests, 0);
     return Math.max(0, sum);
-  }
-
-  /** Directories with the bytes read of their files, hottest first. */
-  hottest(): readonly (readonly [InodeId, number])[] {
-    if (this.#hottest !== null) return this.#hottest;
-    const sums = new Map<InodeId, number>();
-    for (const { bytesByDirectory } of this.#intervals)
-      for (const [id, bytes] of bytesByDirectory) addTo(sums, id, bytes);
-    this.#hottest = [...sums].sort(([, one], [, other]) => other - one);
-    return this.#hottest;
   }
 
   /** Counts since this master's start. */
@@ -204,16 +165,12 @@ export class Activity {
     return { requests: sum("requests"), errors: sum("errors"), latencyMs };
   }
 
-  /** Heartbeats repeat a window of file reads until the next one is complete. */
-  #bookFiles(source: Source, files: readonly Reported[]): void {
-    const window = files[0]?.tags.get("window");
-    if (window === source.window) return;
-    source.window = window;
-    for (const { value = 0, tags } of files) {
-      const id = tags.get("file") ?? "";
-      if (/^\d{1,19}$/.test(id) && Number.isFinite(value))
-        this.#files.add(BigInt(id) as InodeId, value); // looked up later
-    }
+  /** @param durationMs reaches back to the start of an interval */
+  requestsWithin(uri: string, durationMs: number): number {
+    const sinceMs = this.#clock.monotonicMs() - durationMs - INTERVAL_MS / 2;
+    return this.#intervals
+      .filter(({ begunMs }) => begunMs > sinceMs)
+      .reduce((total, { stores }) => total + (stores.get(uri)?.requests ?? 0), 0);
   }
 
   #book(name: string, tags: Reported["tags"], increase: number): void {

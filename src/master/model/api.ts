@@ -89,7 +89,13 @@ export type Call = {
   /**
    * Sums of the time spent in the journal and the under store; left out when they are not measured.
    */
-  readonly times?: { queueMs: number; journalMs: number; applyMs: number; underStoreMs: number };
+  readonly times?: {
+    queueMs: number;
+    journalMs: number;
+    applyMs: number;
+    underStoreMs: number;
+    addStoreWait?(work: Promise<unknown>): void;
+  };
 };
 
 export type BlockLocation = {

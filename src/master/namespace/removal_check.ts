@@ -12,6 +12,7 @@ import type { CallParts } from "../leader/call_parts.ts";
 import { checkEvictable } from "../leader/durability/object_metadata.ts";
 import { checkPersisted } from "../leader/durability/pending_persists.ts";
 import { Mounter } from "../leader/mounts/mount_checks.ts";
+import { asStoreWait } from "../leader/store_wait.ts";
 import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
@@ -40,7 +41,7 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
   const [held, removed] = [new Latch(), new Latch()];
   const prepare = async () => {
     await loader.ensureLoaded(path, freshnessFor(call));
-    if (isOrdered(parts, removal)) await barrier.beforeDelete(call, path);
+    if (isOrdered(parts, removal)) await asStoreWait(call, barrier.beforeDelete(call, path));
     if (!(await checkTaken(parts, removal))) return;
     // No file is completed there, or moved there, between the search and the removal.
     const holding = proposer.hold([path], () => {
@@ -111,7 +112,8 @@ async function checkTaken(
     else if (!call.principal.isSuperuser)
       await checkMayRemoveTree(parts, call, target, takesTree && isUnchecked ? "once" : "never");
     // A directory with mounts is refused later, so it is not checked here.
-    if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
+    if (isChecked && view.mounts().within(path).length === 0)
+      await asStoreWait(call, unseen.checkNone(path));
   } else if (!isAlluxioOnly) await unseen.checkClosed(call);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
   // Below a read-only mount, no other removal gives a file up.

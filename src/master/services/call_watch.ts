@@ -6,7 +6,9 @@
  * the audit log and the log of slow operations.
  * @module
  */
+
 import { isRockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
 import type { ProposalTimes } from "../../journal/api/journal_system.ts";
 import type {
   CallContext,
@@ -21,13 +23,39 @@ import type {
  * Time spent in the parts of a change. The rest of the total went into checks, locks and loading of
  * metadata.
  */
-export type OperationTimes = ProposalTimes & { underStoreMs: number };
+export class OperationTimes implements ProposalTimes {
+  queueMs = 0;
+  journalMs = 0;
+  applyMs = 0;
+  underStoreMs = 0;
+  /** The part of the rest in which metadata was loaded, or a file persisted. */
+  storeWaitMs = 0;
+  readonly #nowMs: () => number;
+  #countedUntilMs = -Infinity;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** Waits may overlap. */
+  addStoreWait(work: Promise<unknown>): void {
+    const begunMs = this.#nowMs();
+    const end = () => {
+      const fromMs = Math.max(begunMs, this.#countedUntilMs);
+      this.#countedUntilMs = this.#nowMs();
+      this.storeWaitMs += this.#countedUntilMs - fromMs;
+    };
+    work.then(end, end);
+  }
+}
 
 export type WatchedCall = {
   /** Name of the command in Alluxio's audit log. */
   readonly command: string;
   readonly source: string | null;
   readonly destination: string | null;
+  /** Of a call that names its file by id. */
+  readonly fileId: InodeId | null;
   readonly user: string;
   readonly peer: string;
   /** The service that asked for the user; null when the client named none. */
@@ -37,6 +65,8 @@ export type WatchedCall = {
   readonly allowed: boolean;
   readonly permission: string | null;
   readonly tookMs: number;
+  /** All waits for under stores. */
+  readonly storeMs: number;
   readonly times: OperationTimes;
 };
 
@@ -52,7 +82,7 @@ export type CallWatchOptions = {
   readonly onCall: (call: WatchedCall) => void;
 };
 
-type Source = Pick<CallContext, "caller" | "peer"> & { [TIMES]?: OperationTimes };
+type Source = Pick<CallContext, "caller" | "peer" | "noteStoreWait"> & { [TIMES]?: OperationTimes };
 
 /** Command names that differ from the method's name. */
 const COMMANDS: Readonly<Record<string, string>> = {
@@ -60,6 +90,10 @@ const COMMANDS: Readonly<Record<string, string>> = {
   ListStatusPartial: "listStatus",
   CreateDirectory: "mkdir",
   Remove: "delete",
+  Begin: "beginEdit",
+  Renew: "renewEdit",
+  Abort: "abortEdit",
+  Commit: "commitEdit",
 };
 
 /** The times are kept on the call's context: a WeakMap would slow down every garbage collection. */
@@ -83,6 +117,11 @@ function textField(request: unknown, names: readonly string[]): string | null {
     if (typeof value === "string" && value !== "") return value;
   }
   return null;
+}
+
+function fileIdOf(request: unknown): InodeId | null {
+  const { fileId, nodeId } = request as { readonly fileId?: InodeId; readonly nodeId?: InodeId }; // as above
+  return fileId ?? nodeId ?? null;
 }
 
 export type WatchedRequest = {
@@ -121,7 +160,7 @@ class CallWatch {
     const { nowMs, isServing, permissionOf, onCall } = this.#options;
     if (!isServing()) return () => {};
     const startedMs = nowMs();
-    const times = { queueMs: 0, journalMs: 0, applyMs: 0, underStoreMs: 0 };
+    const times = new OperationTimes(nowMs);
     context[TIMES] = times;
     const source = textField(request, ["path", "alluxioPath", "ufsUri", "ufsPath"]);
     const destination = textField(request, ["dstPath"]);
@@ -130,17 +169,22 @@ class CallWatch {
     return (error) => {
       const isRefused =
         isRockpoolError(error, "PERMISSION_DENIED") || isRockpoolError(error, "UNAUTHENTICATED");
+      const tookMs = nowMs() - startedMs;
+      const storeMs = Math.min(tookMs, times.underStoreMs + times.storeWaitMs);
+      if (storeMs > 0) context.noteStoreWait?.(storeMs);
       onCall({
         command,
         source,
         destination,
+        fileId: source === null ? fileIdOf(request) : null,
         user: context.caller?.user ?? "",
         peer: context.peer,
         via: context.caller?.via ?? null,
         succeeded: error === null,
         allowed: !isRefused,
         permission: permission ?? (source?.startsWith("/") === true ? permissionOf(source) : null),
-        tookMs: nowMs() - startedMs,
+        tookMs,
+        storeMs,
         times,
       });
     };
@@ -176,7 +220,16 @@ export function recorded<T>(
 }
 
 /** Returns the same table with a wrapper that reports every call. */
-export function watched(table: ServiceTable, options: CallWatchOptions): ServiceTable {
+export function watched(
+  table: ServiceTable,
+  options: CallWatchOptions,
+  exceptPaths: readonly string[] = [],
+): ServiceTable {
   const watch = new CallWatch(options);
-  return { ...table, methods: table.methods.map((method) => watch.method(method)) };
+  return {
+    ...table,
+    methods: table.methods.map((method) =>
+      exceptPaths.includes(method.shape.path) ? method : watch.method(method),
+    ),
+  };
 }

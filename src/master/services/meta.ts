@@ -133,8 +133,9 @@ export function metricsService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      leaderUnary(ports, methods.MetricsHeartbeat, ({ options }) => {
-        for (const { metrics } of options?.clientMetrics ?? []) ports.health?.noteClient(metrics);
+      leaderUnary(ports, methods.MetricsHeartbeat, ({ options }, context) => {
+        for (const { metrics } of options?.clientMetrics ?? [])
+          ports.health?.noteClient(metrics, context);
         return {};
       }),
       leaderUnary(ports, methods.GetMetrics, () => ({

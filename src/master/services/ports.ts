@@ -7,6 +7,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { InodeId, WorkerId } from "../../common/ids.ts";
 import type { FileSystemMasterCommonPOptions } from "../../proto/gen/file_system_master.ts";
+import type { FileUsage } from "../../proto/gen/file_usage.ts";
 import {
   type CallContext,
   type Caller,
@@ -17,6 +18,7 @@ import {
   type UnaryHandler,
   unary,
 } from "../../rpc/service.ts";
+import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
 import type { HealthReport } from "../../telemetry/health_report.ts";
 import type { BackupJobs } from "../backup/backup_jobs.ts";
 import type { Reported } from "../health/activity.ts";
@@ -114,8 +116,9 @@ export type MasterServicePorts = {
   readonly workerHealth?: Pick<WorkerHealth, "noteCondition" | "noteWaits">;
   /** Left out: the master makes no health report. */
   readonly health?: {
-    noteWorker(workerId: WorkerId, metrics: readonly Reported[]): void;
-    noteClient(metrics: readonly Reported[]): void;
+    noteWorker(workerId: WorkerId, metrics: readonly Reported[], usage: readonly FileUsage[]): void;
+    noteClient(metrics: readonly Reported[], context: CallContext): void;
+    activity(query: ActivityQuery, viewer: Principal): ActivityReport;
     report(): Promise<HealthReport>;
   };
   readonly metrics: () => ReadonlyMap<string, MetricReading>;

@@ -16,6 +16,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { MasterRole } from "../../proto/gen/master_role.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
 import { type ServiceTable, unary } from "../../rpc/service.ts";
+import { activityService } from "./activity.ts";
 import { blockClientService, workerOutliersService } from "./block.ts";
 import {
   configurationAdminService,
@@ -88,6 +89,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     configurationAdminService(ports),
     underStoreAdminService(ports),
     metricsService(ports),
+    activityService(ports),
     journalClientService(ports),
     journalAdminService(ports),
   ];

@@ -337,7 +337,11 @@ function noteMetrics(ports: MasterServicePorts, request: BlockHeartbeatPRequest)
   if (metrics.length === 0) return;
   const values = metrics.map(({ name = "", value = 0 }): [string, number] => [name, value]);
   ports.workerMetrics?.report(workerIdFromWire(request.workerId), new Map(values));
-  ports.health?.noteWorker(workerIdFromWire(request.workerId), metrics);
+  ports.health?.noteWorker(
+    workerIdFromWire(request.workerId),
+    metrics,
+    request.options?.usage ?? [],
+  );
 }
 
 /** Stores the configuration that a worker sends with its registration. */

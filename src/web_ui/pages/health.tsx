@@ -153,7 +153,7 @@ function Stores({ stores }: HealthReport) {
 
 function HotDirectories({ hotDirectories }: HealthReport) {
   return (
-    <Card title="Hottest directories">
+    <Card title="Hottest directories" aside={<a href={hrefOf("activity")}>all activity</a>}>
       <Table
         label="Directories by the bytes read in the last hour"
         rows={hotDirectories}

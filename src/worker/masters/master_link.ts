@@ -20,6 +20,7 @@ import type { WorkerConditionInit } from "../../proto/gen/worker_condition.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import type { World } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
+import type { UsageMeter } from "../api/usage_meter.ts";
 import type { BlockChange, MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { TierStatus } from "../store/block_store_options.ts";
@@ -77,6 +78,7 @@ export type MasterLinkOptions = {
   /** Metrics sent with each heartbeat: counts since the worker's start. */
   readonly metrics?: () => readonly MetricInit[];
   readonly condition?: () => WorkerConditionInit;
+  readonly usage?: Pick<UsageMeter, "subscribe">;
   /** Whether the masters should place new blocks on other workers. */
   readonly isDecommissioned: () => boolean;
   readonly placementId?: PlacementId;
@@ -88,6 +90,8 @@ export class MasterLink {
   readonly #home: Pick<HomeCluster, "check" | "note"> | null;
   readonly #world: World;
   readonly #options: MasterLinkOptions;
+  /** That of a failed heartbeat is not repeated, since the master may have booked it. */
+  readonly #takeUsage: ReturnType<UsageMeter["subscribe"]> | undefined;
   readonly #onEvent: (event: MasterEvent) => void;
   readonly #pauses: Pauses;
   #state: MasterState = "connecting";
@@ -126,6 +130,7 @@ export class MasterLink {
     this.#home = deps.home ?? null;
     this.#world = deps.world;
     this.#options = deps.options;
+    this.#takeUsage = this.#options.usage?.subscribe();
     this.#onEvent = deps.onEvent;
     this.#pauses = new Pauses(deps.world.timers);
     this.#lastContactMs = deps.world.clock.monotonicMs();
@@ -418,6 +423,7 @@ export class MasterLink {
             capacityBytesOnTiers: capacityOf(tiers),
             metrics: this.#options.metrics?.(),
             condition: this.#options.condition?.(),
+            usage: this.#takeUsage?.(),
             isDecommissioned: this.#options.isDecommissioned(),
           },
           lostStorage: this.#lostStorage(),

@@ -4,7 +4,6 @@
  * @module
  */
 import { type MetricInit, MetricType } from "../../proto/gen/common.ts";
-import type { ReadWindow } from "../api/read_meter.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 
 export function workerMetrics(
@@ -34,18 +33,6 @@ export function workerMetrics(
     metricType,
   });
   return [...counts.map(metric(MetricType.COUNTER)), ...gauges.map(metric(MetricType.GAUGE))];
-}
-
-export function fileMetrics({ endedMs, bytesByFile }: ReadWindow): readonly MetricInit[] {
-  return [...bytesByFile].map(([fileId, value]) => ({
-    name: "FileBytesRead",
-    value,
-    metricType: MetricType.GAUGE,
-    tags: new Map([
-      ["file", String(fileId)],
-      ["window", String(endedMs)],
-    ]),
-  }));
 }
 
 /**

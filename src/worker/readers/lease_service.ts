@@ -7,10 +7,10 @@ import { STATUS_CODES } from "../../common/errors.ts";
 import type { RpcServerOptions } from "../../rpc/call_runner.ts";
 import { readBlockShape } from "../../rpc/read_messages.ts";
 import { type BidiHandler, bidi, type ServiceTable } from "../../rpc/service.ts";
-import type { Metered } from "../api/read_meter.ts";
+import type { Metered, Reader } from "../api/usage_meter.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { ReadDeps } from "../streams/block_source.ts";
-import { activeCountOf, rangeOf } from "../streams/read_block.ts";
+import { activeCountOf, rangeOf, readerOf } from "../streams/read_block.ts";
 import {
   GRANT,
   type Grant,
@@ -36,7 +36,8 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
     const first = await messages.next();
     if (first.done === true) return;
     const request = readBlockShape.request.decode(first.value);
-    const { blockId, ufs, startBytes } = rangeOf(request);
+    const range = rangeOf(request);
+    const { blockId, ufs, startBytes } = range;
     if (store.pathOf(blockId) === null) return;
     // The read-ahead has to see how far such a read gets.
     if (ufs !== null && fetcher.follows(blockId, ufs, startBytes)) return;
@@ -53,8 +54,9 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
       if (grant === null) return;
       out.send(encode(GRANT, grant));
       const report = await messages.next();
+      const client = readerOf(range, context, deps.usage);
       if (report.done !== true)
-        for (const read of decode(SERVED_READS, report.value)) count(reader, read, deps);
+        for (const read of decode(SERVED_READS, report.value)) count(reader, read, client, deps);
     } finally {
       counters.readsActive -= activeCountOf(request);
       unsubscribe();
@@ -74,11 +76,18 @@ function grantOf(
   return { path, offsetBytes, lengthBytes, crcs: bytes, isInMemory };
 }
 
-function count(reader: BlockReader, read: ServedRead, { counters, reads, onCallEnd }: LeaseDeps) {
+function count(
+  reader: BlockReader,
+  read: ServedRead,
+  client: Reader,
+  { counters, usage, onCallEnd }: LeaseDeps,
+) {
   const { startBytes, lengthBytes, tookUs } = read;
   reader.noteRead(startBytes, lengthBytes);
   counters.bytesReadLocal += lengthBytes;
   counters.bytesSent += lengthBytes;
-  reads?.record(reader.blockId, lengthBytes, true);
+  const row = usage.addRead(client, reader.blockId, "cache", lengthBytes, read.diskUs / 1000);
+  row.networkMs += (tookUs - read.diskUs) / 1000;
+  usage.countRead(row, "cache", lengthBytes);
   onCallEnd?.(readBlockShape.path, STATUS_CODES.OK, tookUs / 1000);
 }

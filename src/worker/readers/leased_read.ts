@@ -52,6 +52,7 @@ export class LeasedRead implements StreamHandler, MessageSink {
   readonly #out = new MessagePush<Uint8Array>(this, (bytes) => bytes);
   readonly #progress = new ReadProgress();
   #sentBytes = 0;
+  #diskMs = 0;
   /** The stream that has taken over. */
   #worker: Http2Stream | null = null;
 
@@ -96,6 +97,7 @@ export class LeasedRead implements StreamHandler, MessageSink {
     const lease = this.#parts.leases.join(blockId, this.#fields, request);
     try {
       const reader = await lease.reader;
+      this.#diskMs = performance.now() - begunMs;
       if (reader === null) return false;
       await this.#send(reader, range);
       // A scan does not come back, so the block may be evicted at once.
@@ -103,7 +105,8 @@ export class LeasedRead implements StreamHandler, MessageSink {
       return true;
     } finally {
       const tookUs = Math.round(1000 * (performance.now() - begunMs));
-      lease.leave({ startBytes, lengthBytes: this.#sentBytes, tookUs });
+      const diskUs = Math.round(1000 * this.#diskMs);
+      lease.leave({ startBytes, lengthBytes: this.#sentBytes, tookUs, diskUs });
     }
   }
 
@@ -112,12 +115,14 @@ export class LeasedRead implements StreamHandler, MessageSink {
     for (let { startBytes } = range; startBytes < endBytes; ) {
       await this.#progress.allows(startBytes);
       if (this.#progress.isEnough) return;
+      const begunMs = performance.now();
       const batch = await readMessages(
         reader,
         { startBytes, endBytes },
         range.chunkBytes,
         this.#parts,
       );
+      this.#diskMs += performance.now() - begunMs;
       if (this.#sentBytes === 0) this.#client.sendFields(HEADERS_BLOCK, false);
       let hasSpace = true;
       for (const { message, release } of batch.messages)

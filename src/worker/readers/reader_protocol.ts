@@ -82,5 +82,7 @@ export const GRANT = struct({
 });
 export type Grant = ValueOf<typeof GRANT>;
 
-export const SERVED_READS = list(struct({ startBytes: uint, lengthBytes: uint, tookUs: uint }));
+export const SERVED_READS = list(
+  struct({ startBytes: uint, lengthBytes: uint, tookUs: uint, diskUs: uint }),
+);
 export type ServedRead = ValueOf<typeof SERVED_READS>[number];

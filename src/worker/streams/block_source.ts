@@ -2,6 +2,7 @@
  * Sources of a block's bytes for a read: the block on this worker, or the fetcher.
  * @module
  */
+
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
@@ -9,6 +10,7 @@ import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { Timers } from "../../world/ports.ts";
 import { withTimeLimit } from "../../world/waiting.ts";
+import type { Origin } from "../api/usage_meter.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
 import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
@@ -47,9 +49,6 @@ export type BlockRange = RoutedRequest & {
   readonly chunkBytes: number;
   readonly ufs: OpenUfsBlockOptions | null;
 };
-
-/** From where bytes came for this read. Those that were read ahead for it are no hit. */
-export type Origin = "cache" | "peer" | "store";
 
 /** Messages ready to be sent, and how many bytes of the block they carry. */
 export type Batch = {

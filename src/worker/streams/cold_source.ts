@@ -3,11 +3,13 @@
  * A fault of the cache never fails the read.
  * @module
  */
+
 import { isRockpoolError } from "../../common/errors.ts";
 import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
-import type { Batch, BlockRange, BlockSource, Origin, ReadDeps } from "./block_source.ts";
+import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { demandOf, isOfPeer, readCached } from "./cached_batch.ts";
 
 export class ColdSource implements BlockSource {

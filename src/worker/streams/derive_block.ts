@@ -23,7 +23,8 @@ import { BlockCopier, type CopierDeps, type Pieces } from "./block_copier.ts";
 import { type OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { WriteDeps } from "./write_block.ts";
 
-type Deps = CopierDeps & Pick<WriteDeps, "access" | "committer" | "leaderCalls">;
+type Deps = CopierDeps &
+  Pick<WriteDeps, "clock" | "usage" | "access" | "committer" | "leaderCalls">;
 
 /** The base has the length 0 if there is none. */
 type Block = Extension & { readonly mayOverflow: boolean };
@@ -53,19 +54,29 @@ export function blockEditsTable(deps: Deps): ServiceTable {
   const bases = new FormerBases(deps);
   const derive = bidi(BlockEdits.methods.Derive, async (requests, _out, context) => {
     let derivation: Derivation | null = null;
+    let id: BlockId | null = null;
+    let writtenBytes = 0;
+    const begunMs = deps.clock.monotonicMs();
     deps.counters.writesActive++;
     try {
       for await (const request of requests) {
         if (derivation !== null) {
           await derivation.add(request);
+          writtenBytes += request.data?.length ?? 0;
           continue;
         }
         const block = parse(request.block);
         await deps.access.write(context, block.id, true);
         await bases.advanceTo(block.base.id);
         derivation = new Derivation(deps, block, context.signal);
+        ({ id } = block);
       }
       await derivation?.commit();
+      if (id === null) return;
+      const usage = deps.usage.at(deps.usage.clientOf(context), "writeEdit", id);
+      usage.operations++;
+      usage.writtenBytes += writtenBytes;
+      usage.workerMs += deps.clock.monotonicMs() - begunMs;
     } finally {
       deps.counters.writesActive--;
       await derivation?.close();

@@ -17,7 +17,6 @@ import type {
   OpenLocalBlockResponseInit,
 } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../rpc/service.ts";
-import type { Metered } from "../api/read_meter.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/eviction/make_room.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import type { BlockHold } from "../store/short_circuit.ts";
@@ -31,7 +30,7 @@ export function requiredBlockId(blockId: bigint | undefined): BlockId {
 }
 
 export function openLocalBlockHandler(
-  deps: WriteDeps & Metered,
+  deps: WriteDeps,
 ): BidiHandler<OpenLocalBlockRequest, OpenLocalBlockResponseInit> {
   return async (requests, out, context) => {
     let lock: BlockHold | null = null;
@@ -39,6 +38,7 @@ export function openLocalBlockHandler(
       for await (const request of requests) {
         if (lock !== null) continue;
         const blockId = requiredBlockId(request.blockId);
+        const begunMs = deps.clock.monotonicMs();
         await deps.access.read(context, blockId, null);
         lock = await deps.store.lockLocal(blockId, context.signal);
         if (request.promote === true) deps.store.promote(blockId);
@@ -51,7 +51,11 @@ export function openLocalBlockHandler(
         const blockBytes = deps.store.lengthOf(blockId) ?? 0;
         const announced = Math.max(0, Math.min(request.length ?? 0, blockBytes));
         deps.counters.bytesReadShortCircuit += announced;
-        deps.reads?.record(blockId, announced || blockBytes, true);
+        const usage = deps.usage.at(deps.usage.clientOf(context), "shortCircuitRead", blockId);
+        usage.localBytes += announced || blockBytes;
+        if (announced === 0) usage.estimatedBytes += blockBytes;
+        usage.workerMs += deps.clock.monotonicMs() - begunMs;
+        deps.usage.countRead(usage, "cache", blockBytes);
         out.send({ path: lock.path });
       }
     } catch (error) {
@@ -102,9 +106,14 @@ export function createLocalBlockHandler(
           );
       }
       if (write !== null && blockId !== null && localWrites.has(blockId, write)) {
+        const begunMs = deps.clock.monotonicMs();
         const lengthBytes = await write.commit();
         counters.bytesWrittenLocal += lengthBytes;
         await committer.commitWritten(blockId, lengthBytes, false);
+        const usage = deps.usage.at(deps.usage.clientOf(context), "shortCircuitWrite", blockId);
+        usage.operations++;
+        usage.writtenBytes += lengthBytes;
+        usage.workerMs += deps.clock.monotonicMs() - begunMs;
       }
     } catch (error) {
       throw forJava(error);

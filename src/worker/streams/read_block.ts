@@ -8,18 +8,26 @@
  * When the client half-closes, it wants no more bytes, and the stream ends with OK.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { ReadRequest } from "../../proto/gen/block_worker.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { ReadMessage } from "../../rpc/read_messages.ts";
-import type { BidiHandler, Outbound } from "../../rpc/service.ts";
+import type { BidiHandler, CallContext, Outbound } from "../../rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
-import type { Metered } from "../api/read_meter.ts";
+import {
+  type Metered,
+  type Origin,
+  PEER,
+  type Reader,
+  type UsageMeter,
+} from "../api/usage_meter.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
-import type { Batch, BlockRange, BlockSource, Origin, ReadDeps } from "./block_source.ts";
+import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { isSomewhereElse, openSource } from "./block_source.ts";
+import { isOfPeer } from "./cached_batch.ts";
 import { forJava } from "./java_errors.ts";
 import { ReadProgress } from "./read_progress.ts";
 
@@ -32,6 +40,10 @@ const COUNTERS = {
 /** A handover must not keep a decommissioned worker busy: its readers have other sources. */
 export function activeCountOf({ routing }: Pick<ReadMessage, "routing">): number {
   return routing === Routing.HOLDER ? 0 : 1;
+}
+
+export function readerOf(range: BlockRange, context: CallContext, usage: UsageMeter): Reader {
+  return isOfPeer(range) || range.routing === Routing.HOLDER ? PEER : usage.clientOf(context);
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
@@ -79,7 +91,7 @@ export function readBlockHandler(
     const progress = new ReadProgress();
     void progress.follow(iterator); // never rejects; ends with the client's stream
     deps.counters.readsActive += activeCountOf(range);
-    const read = new BlockRead(range, progress, out, deps);
+    const read = new BlockRead(range, progress, out, context, deps);
     try {
       await read.run();
     } catch (error) {
@@ -88,9 +100,7 @@ export function readBlockHandler(
       await fail(isFinal ? archived(error, knowsRefusals) : error);
     } finally {
       deps.counters.readsActive -= activeCountOf(range);
-      // A relayed read is recorded by the peer that has served it.
-      if (read.origin !== "peer")
-        deps.reads?.record(range.blockId, read.sentBytes, read.origin === "cache");
+      read.count();
       await read.close();
     }
   };
@@ -130,11 +140,15 @@ class BlockRead {
   readonly #range: BlockRange;
   readonly #progress: ReadProgress;
   readonly #out: Outbound<Uint8Array>;
-  readonly #deps: ReadDeps;
+  readonly #deps: ReadDeps & Metered;
+  readonly #context: CallContext;
+  readonly #reader: Reader;
+  /** The time before this is accounted. */
+  #lapMs: number;
   #source: BlockSource | null = null;
   #position: number;
   /** That of the first miss. */
-  origin: Origin = "cache";
+  #origin: Origin = "cache";
   /** The batch after the one being sent. */
   #ahead: Promise<Batch | null> | null = null;
 
@@ -142,8 +156,12 @@ class BlockRead {
     range: BlockRange,
     progress: ReadProgress,
     out: Outbound<Uint8Array>,
-    deps: ReadDeps,
+    context: CallContext,
+    deps: ReadDeps & Metered,
   ) {
+    this.#context = context;
+    this.#reader = readerOf(range, context, deps.usage);
+    this.#lapMs = deps.usage.clock.monotonicMs();
     this.#range = range;
     this.#progress = progress;
     this.#out = out;
@@ -151,8 +169,23 @@ class BlockRead {
     this.#position = range.startBytes;
   }
 
-  get sentBytes(): number {
-    return this.#position - this.#range.startBytes;
+  /** Accounts the ended read. The time of one that failed has gone to its source. */
+  count(): void {
+    const { usage } = this.#deps;
+    const { blockId, startBytes } = this.#range;
+    const sentBytes = this.#position - startBytes;
+    const origin = sentBytes === 0 && this.#source?.kind === "ufs" ? "store" : this.#origin;
+    usage.countRead(
+      usage.addRead(this.#reader, blockId, origin, 0, this.#lap()),
+      origin,
+      sentBytes,
+    );
+  }
+
+  #lap(): number {
+    const beforeMs = this.#lapMs;
+    this.#lapMs = this.#deps.usage.clock.monotonicMs();
+    return this.#lapMs - beforeMs;
   }
 
   async run(): Promise<void> {
@@ -161,7 +194,6 @@ class BlockRead {
       if (this.#position >= this.#source.endBytes) return;
       const { isOfAlluxio, startBytes } = this.#range;
       if (isOfAlluxio && this.#source.kind === "ufs") this.#progress.startSlowly(startBytes);
-      await this.#progress.allows(this.#position);
       if (this.#progress.isEnough) return;
       const batch = await this.#next();
       if (batch === null) return; // The file is shorter than its metadata says: the client notices that, and reloads the metadata.
@@ -192,7 +224,9 @@ class BlockRead {
 
   async #send(batch: Batch): Promise<void> {
     const next = this.#position + batch.lengthBytes;
-    if (this.origin === "cache") this.origin = batch.origin;
+    const [startBytes, waitMs] = [this.#position, this.#lap()];
+    if (batch.origin === "store") this.#context.noteStoreWait?.(waitMs);
+    if (this.#origin === "cache") this.#origin = batch.origin;
     this.#deps.counters[COUNTERS[batch.origin]] += batch.lengthBytes;
     if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
@@ -209,8 +243,12 @@ class BlockRead {
         this.#deps.counters.bytesSent += lengthBytes;
         if (!hasRoom) await Promise.race([this.#out.drained(), this.#progress.over]);
       }
+      if (next < (this.#source?.endBytes ?? 0)) await this.#progress.allows(next);
     } finally {
       drop(batch, sentCount);
+      const [{ blockId }, bytes] = [this.#range, this.#position - startBytes];
+      const usage = this.#deps.usage.addRead(this.#reader, blockId, batch.origin, bytes, waitMs);
+      usage.networkMs += this.#lap();
     }
   }
 

@@ -17,6 +17,7 @@
  * with the command that would begin a stream for such a block (see blocks_along.ts).
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, sequenceOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
@@ -25,6 +26,7 @@ import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
 import type { WriteMessage } from "../../rpc/write_messages.ts";
 import type { Clock } from "../../world/ports.ts";
+import type { Metered } from "../api/usage_meter.ts";
 import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -34,13 +36,14 @@ import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
 import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
+import { meteredSink } from "./metered_sink.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { Receipts } from "./receipts.ts";
 import { SmallCopy } from "./small_copy.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
-export type WriteDeps = {
+export type WriteDeps = Metered & {
   readonly store: BlockStore;
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
@@ -98,11 +101,13 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           positionBytes = begun?.lengthBytes ?? 0;
           const isRepeat = message.isRepeat === true;
           if (command?.type !== RequestType.UFS_FILE) {
-            sink = begun?.sink ?? (await openSink(command, deps, wait, isRepeat));
+            const opening = begun?.sink ?? openSink(command, deps, wait, isRepeat);
+            sink = await meteredSink(opening, command, context, deps.usage);
             continue;
           }
           checkOffset(command, 0);
-          sink = await openUfsSink(command, deps, context.caller?.user ?? "");
+          const opening = openUfsSink(command, deps, context.caller?.user ?? "");
+          sink = await meteredSink(opening, command, context, deps.usage);
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             return openCopySink(block, copyDeps, { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS });

@@ -19,6 +19,7 @@ import { nodeIdOf } from "../../model/node_index.ts";
 import { siblingsOf } from "../../model/posix/hard_links.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
+import { asStoreWait } from "../store_wait.ts";
 import { ClientWrites } from "./client_writes.ts";
 import { conflictError } from "./name_conflicts.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
@@ -64,7 +65,7 @@ export class PersistBarrier {
 
   /** Like `forFile`, and fails if the store has got the file only under a conflict name. */
   async sync(call: Call, fileId: InodeId): Promise<void> {
-    await this.forFile(call, fileId);
+    await asStoreWait(call, this.forFile(call, fileId));
     const { view } = this.#parts.state;
     const file = view.inode(view.currentId(fileId));
     if (file === null || conflictNameOf(view, file) === undefined) return;

@@ -19,6 +19,7 @@ import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
+import { asStoreWait } from "../store_wait.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryRenewals } from "./directory_renewals.ts";
 import { StoreDirectory } from "./store_directory.ts";
@@ -48,16 +49,17 @@ export type Freshness = {
   /** See Call. */
   readonly syncIntervalMs: number | undefined;
   readonly client?: Call["client"];
+  readonly times?: Call["times"];
   /** Set by a recursive call. */
   readonly walk?: TreeWalk | undefined;
 };
 
 export function freshnessFor(
-  { syncIntervalMs, client }: Pick<Call, "syncIntervalMs" | "client">,
+  { syncIntervalMs, client, times }: Pick<Call, "syncIntervalMs" | "client" | "times">,
   load: LoadMetadata = "once",
   walk?: TreeWalk,
 ): Freshness {
-  return { load, syncIntervalMs, client, walk };
+  return { load, syncIntervalMs, client, times, walk };
 }
 
 /** Whether the call must not query any store. */
@@ -121,6 +123,10 @@ export class UfsLoader {
 
   /** Syncs a path if that is due, and loads the parts of it that only the store has. */
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Work {
+    return asStoreWait(freshness, this.#ensureLoaded(path, freshness));
+  }
+
+  #ensureLoaded(path: Path, freshness: Freshness): Work {
     if (isBarred(freshness) || this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
     const load = () => this.#load(path, { sinceMs, made: null, isWrite: false });
@@ -176,6 +182,10 @@ export class UfsLoader {
    * a file that has replaced it would keep the new one from being persisted.
    */
   ensureLoadedForWrite(path: Path, freshness: Freshness, made: Inode["kind"]): Work {
+    return asStoreWait(freshness, this.#ensureLoadedForWrite(path, freshness, made));
+  }
+
+  #ensureLoadedForWrite(path: Path, freshness: Freshness, made: Inode["kind"]): Work {
     if (this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
     if (sinceMs === CACHED) return this.#load(path, { sinceMs, made, isWrite: true });
@@ -244,12 +254,12 @@ export class UfsLoader {
 
   /** Loads the direct children of a directory; with "once", only if this was never done. */
   ensureListed(directoryId: InodeId, freshness: Freshness = ONCE): Work {
-    return this.#list(directoryId, freshness, false)?.then(() => {});
+    return asStoreWait(freshness, this.#list(directoryId, freshness, false))?.then(() => {});
   }
 
   /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
   follow(directoryId: InodeId, freshness: Freshness): Prepared {
-    return this.#list(directoryId, freshness, true);
+    return asStoreWait(freshness, this.#list(directoryId, freshness, true));
   }
 
   /**

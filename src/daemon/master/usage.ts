@@ -1,0 +1,123 @@
+/**
+ * Feeds a master's usage history from its calls and heartbeats, and reports it.
+ * @module
+ */
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { isRockpoolError } from "../../common/errors.ts";
+import type { InodeId, WorkerId } from "../../common/ids.ts";
+import { parentOf, parsePath } from "../../common/path.ts";
+import type { Reported } from "../../master/health/activity.ts";
+import { UsageHistory } from "../../master/health/usage_history.ts";
+import { ADMINISTRATOR, queryUsage, type Viewer } from "../../master/health/usage_query.ts";
+import type { Principal } from "../../master/model/api.ts";
+import { mayFind } from "../../master/model/permissions.ts";
+import type { WatchedCall } from "../../master/services/call_watch.ts";
+import type { FileUsage } from "../../proto/gen/file_usage.ts";
+import { authorityOf } from "../../rpc/channel.ts";
+import type { CallContext } from "../../rpc/service.ts";
+import { OTHERS, REPORTED_READ, readBytesOf } from "../../telemetry/activity_report.ts";
+import { ClientNames } from "../../telemetry/client_names.ts";
+import type { HotDirectory } from "../../telemetry/health_report.ts";
+import type { World } from "../../world/ports.ts";
+import type { MasterParts } from "./parts.ts";
+
+const HOT_DIRECTORIES_MAX = 10;
+const WORKERS_MAX = 10_000;
+/** Their path is the directory that they use. Other calls use its parent. */
+const LISTINGS = new Set(["listStatus", "leaseDirectory"]);
+
+/** Reads rows, which are away while a checkpoint replaces them. */
+export function readOr<T>(fallback: T, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (isRockpoolError(error)) return fallback;
+    throw error;
+  }
+}
+
+function subjectOf({ command, source, fileId }: WatchedCall): InodeId | string | null {
+  if (source === null) return fileId;
+  return LISTINGS.has(command) ? source : source.slice(0, source.lastIndexOf("/") || 1);
+}
+
+export class MasterUsage {
+  readonly history: UsageHistory;
+  readonly #parts: MasterParts;
+  readonly #names = new ClientNames();
+  /** The last window of each worker of 0.4.0, whose heartbeats repeat it. */
+  readonly #windows = new BoundedMap<WorkerId, string | undefined>(WORKERS_MAX);
+  /** Both are computed on demand, once in a period. */
+  #hottest: readonly HotDirectory[] | null = null;
+  readonly #workerNames = new Map<WorkerId, string>();
+
+  constructor(world: World, parts: MasterParts) {
+    this.#parts = parts;
+    this.history = new UsageHistory(world, (id) => {
+      const { view } = parts.state;
+      const path = readOr(null, () => view.pathOf(view.currentId(id)));
+      return path && parentOf(path);
+    });
+  }
+
+  noteCall(call: WatchedCall): void {
+    const { name } = this.#names.of(call.peer, call.user, call.via);
+    const usage = this.history.at(name, call.command, subjectOf(call));
+    usage.operations++;
+    usage.storeMs += call.storeMs;
+    usage.leaderMs += call.tookMs - call.storeMs;
+  }
+
+  noteWorker(workerId: WorkerId, rows: readonly FileUsage[], metrics: readonly Reported[]): void {
+    this.#noteOlderWorker(workerId, metrics);
+    if (rows.length === 0) return;
+    if (!this.#workerNames.has(workerId))
+      for (const { id, address } of this.#parts.blocks.workers())
+        this.#workerNames.set(id, authorityOf({ host: address.host, port: address.rpcPort }));
+    // An id that is no file's is not found.
+    const entries = rows as readonly (FileUsage & { readonly subject: InodeId })[];
+    this.history.addOfWorker(this.#workerNames.get(workerId) ?? OTHERS, entries);
+  }
+
+  noteShortCircuit({ peer, caller }: CallContext, bytes: number): void {
+    const { name } = this.#names.of(peer, caller?.user, caller?.via);
+    if (bytes > 0) this.history.at(name, REPORTED_READ, null).localBytes += bytes;
+  }
+
+  endPeriod(): void {
+    this.history.endPeriod();
+    this.#hottest = null;
+    this.#workerNames.clear();
+  }
+
+  viewerOf(principal: Principal): Viewer {
+    if (principal.isSuperuser) return ADMINISTRATOR;
+    const { view } = this.#parts.state;
+    return {
+      user: principal.user,
+      maySee: (path) => readOr(false, () => mayFind(principal, view.walk(parsePath(path)))),
+    };
+  }
+
+  hotDirectories(): readonly HotDirectory[] {
+    const query = { last: "1h", sort: "read", limit: String(HOT_DIRECTORIES_MAX + 1) };
+    this.#hottest ??= queryUsage(this.history, query, ADMINISTRATOR)
+      .directories.map((row) => ({ path: row.name, readBytes: Math.round(readBytesOf(row)) }))
+      .filter(({ path, readBytes }) => path !== OTHERS && readBytes > 0)
+      .slice(0, HOT_DIRECTORIES_MAX);
+    return this.#hottest;
+  }
+
+  /** Workers of 0.4.0 report the bytes read of each file, without client or origin. */
+  #noteOlderWorker(workerId: WorkerId, metrics: readonly Reported[]): void {
+    const files = metrics.filter(({ name }) => name === "FileBytesRead");
+    const window = files[0]?.tags.get("window");
+    if (window === this.#windows.get(workerId)) return;
+    this.#windows.set(workerId, window);
+    for (const { value = 0, tags } of files) {
+      const id = tags.get("file") ?? "";
+      if (/^\d{1,19}$/.test(id) && Number.isFinite(value))
+        this.history.at(OTHERS, "read", BigInt(id) as InodeId).peerBytes += value; // looked up later
+    }
+  }
+}
