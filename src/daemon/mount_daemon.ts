@@ -3,8 +3,8 @@
  * it.
  * @module
  */
-import { createHash } from "node:crypto";
 
+import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -35,6 +35,7 @@ import {
   unmount,
 } from "../fuse/kernel/mount_point.ts";
 import { type MountEvent, MountedFiles, type MountParts } from "../fuse/mounted_files.ts";
+import { Profiler } from "../fuse/profile/profiler.ts";
 import { Recovery } from "../fuse/recovery/recovery.ts";
 import { ONLY, type SavedState } from "../fuse/recovery/rows.ts";
 import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
@@ -110,9 +111,10 @@ function deviceFor(
   descriptor: number,
   recorder: MountParts["recorder"],
 ): FuseDevice {
+  const profiler = new Profiler(files);
   const handler: RequestHandler = {
     take(request) {
-      void files.answer(request).then((answer) => {
+      void profiler.answer(request).then((answer) => {
         if (answer !== null && !device.send(request.unique, answer.header, answer.pieces))
           answer.undo?.();
       });

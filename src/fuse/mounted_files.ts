@@ -225,6 +225,10 @@ export class MountedFiles {
     }
   }
 
+  pathOf(node: number): string | undefined {
+    return this.#view.nodes.pathOf(node);
+  }
+
   /** A signal has come for the program that waits for a request. */
   interrupt(unique: number): void {
     this.#waits.get(unique)?.abort();

@@ -199,6 +199,7 @@ export function commandGroups(parts: ShellParts): Groups {
       ],
     ],
     fuse: [
+      [["profile"], async () => ({ profile: (await import("./hosts/profile.ts")).profile })],
       [
         ["mount", "unmount", "restart", "stat"],
         async () =>

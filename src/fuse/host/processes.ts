@@ -24,6 +24,12 @@ export function isSameProcess(one: number, other: number): boolean {
   return one === other || existsSync(`/proc/${other}/task/${one}`);
 }
 
+/** The process of a thread. */
+export function processOf(thread: number): { readonly pid: number; readonly program: string } {
+  const pid = Number(fieldOf(`/proc/${thread}/status`, "Tgid") ?? thread);
+  return { pid, program: fieldOf(`/proc/${pid}/status`, "Name") ?? "" };
+}
+
 /** Whether a process has a descriptor that writes a file. Always false before Linux 5.14. */
 export function writesFile(pid: number, inode: number): boolean {
   const folder = `/proc/${pid}/fdinfo`;

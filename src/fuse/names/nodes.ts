@@ -202,6 +202,10 @@ export class Nodes {
     return node;
   }
 
+  pathOf(id: number): Path | undefined {
+    return this.#byId.get(id)?.path;
+  }
+
   find({ nodeId }: FileStatus): Node | undefined {
     return this.#byNodeId.get(nodeId);
   }
