@@ -106,7 +106,7 @@ describe("a fleet of four hosts", { skip }, () => {
   test("the activity report has the requests and bytes that the bucket has served", async (context) => {
     const [files] = await connect(context);
     const folder = (await data.copies(SAMPLE, 20))();
-    for (const { path } of await files.listStatus(folder)) await files.readFile(path);
+    for await (const { path } of files.listStatus(folder)) await files.readFile(path);
     await files.writeFile(`${folder}/new`, MODEL, { writeType: "THROUGH" });
     await files.rename(`${folder}/new`, `${folder}/renamed`);
     let requests = 0;

@@ -2,7 +2,7 @@
  * The virtual file from which a mount's profile is read. Unlike a socket, it is there wherever the
  * mount is, as in a pod, and the kernel tells who reads it and when that reader is gone.
  *
- * Each descriptor gets the records since its open. Reads never wait: without records they are empty.
+ * Each descriptor gets the records since its open. Reads never wait, and so may be empty.
  * @module
  */
 import { constants } from "node:os";

@@ -64,9 +64,10 @@ test("watched() reports command, user and times of each call", async () => {
     return new Uint8Array();
   });
   await call(table, 1, { path: "/a", dstPath: "/b" });
-  assert.deepEqual(calls, [
+  assert.deepEqual(structuredClone(calls), [
     {
       command: "rename",
+      fileId: null,
       source: "/a",
       destination: "/b",
       user: "ada",
@@ -76,7 +77,8 @@ test("watched() reports command, user and times of each call", async () => {
       allowed: true,
       permission: "of /a",
       tookMs: 5,
-      times: { queueMs: 0, journalMs: 3, applyMs: 0, underStoreMs: 0 },
+      storeMs: 0,
+      times: { queueMs: 0, journalMs: 3, applyMs: 0, underStoreMs: 0, storeWaitMs: 0 },
     },
   ]);
 });
