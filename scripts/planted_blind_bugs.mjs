@@ -199,7 +199,7 @@ export const BLIND_BUGS = [
   {
     name: "listingDigestOmitsVersion",
     area: "freshness",
-    file: "src/master/leader/sync/listing_digests.ts",
+    file: "src/master/leader/sync/directory_load.ts",
     find: "lastModifiedMs, fingerprint })",
     replace: "a: lastModifiedMs, b: fingerprint })",
     effect:
@@ -209,8 +209,8 @@ export const BLIND_BUGS = [
     name: "listingAgeCountsFromItsEnd",
     area: "freshness",
     file: "src/master/leader/sync/store_queries.ts",
-    find: "note(this.#listedMs, id, observation.begunMs);",
-    replace: "note(this.#listedMs, id, this.now());",
+    find: "listedMs: observation.begunMs",
+    replace: "listedMs: this.now()",
     effect:
       "An external change made while a slow listing is under way stays invisible for longer than the sync interval.",
   },
@@ -218,9 +218,8 @@ export const BLIND_BUGS = [
     name: "directoryLeaseIgnoresListingAge",
     area: "freshness",
     file: "src/master/leader/sync/ufs_loader.ts",
-    find: "return intervalMs - Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id));",
-    replace:
-      "return Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id)) < intervalMs ? intervalMs : 0;",
+    find: "return knownMs + intervalMs - this.#queries.now();",
+    replace: "return this.#queries.now() - knownMs < intervalMs ? intervalMs : 0;",
     effect:
       "A mount or gateway serves an externally replaced or deleted file for up to two sync intervals.",
   },
@@ -228,8 +227,8 @@ export const BLIND_BUGS = [
     name: "renewalForgetsEarlierRecalls",
     area: "freshness",
     file: "src/client/session/directory_lease.ts",
-    find: "this.#extend(answer, nowMs);",
-    replace: "this.watch = answer.watch;\n    this.#extend(answer, nowMs);",
+    find: "this.#extend(answer);",
+    replace: "this.watch = answer.watch;\n    this.#extend(answer);",
     effect:
       "A lease that was recalled while idle is revived by its renewal, and shows files that others have replaced or deleted.",
   },

@@ -12,9 +12,9 @@
 
 import { ignoring } from "../../common/errors.ts";
 import { RENEWALS_MAX } from "../../common/limits.ts";
-import { AWAITED_CHILDREN_MAX } from "../../common/listing_costs.ts";
 import { mark } from "../../common/marks.ts";
 import { childOf, type Path } from "../../common/path.ts";
+import { AWAITED_CHILDREN_MAX } from "../../common/renewal_policy.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryLease } from "./directory_lease.ts";
@@ -166,8 +166,8 @@ export class DirectoryCache<User extends Keyed> {
     const nowMs = performance.now();
     const page = lease?.pageOf(name);
     const isMiss = page === undefined;
-    lease?.noteUse(name);
-    if (lease?.isPaid === true) this.#renewable.add(directory);
+    lease?.policy.noteUse(name);
+    if (lease?.policy.isPaid === true) this.#renewable.add(directory);
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
     else if (isMiss && this.#isPaid(directory, name)) this.#fetchPage(user, directory);
     else if (!isMiss && lease?.isAged(page, nowMs)) this.#refetch(user, directory, page);
@@ -279,9 +279,9 @@ export class DirectoryCache<User extends Keyed> {
     if (this.#memoryBytes >= MEMORY_BYTES_MAX) return;
     const { lease } = directory;
     if (page.startAfter === "" && nowMs < page.watch.endMs)
-      directory.lease = new DirectoryLease(page, nowMs);
+      directory.lease = new DirectoryLease(page);
     else if (lease?.nextAfter === page.startAfter && lease.isContinuedBy(page, nowMs))
-      lease.append(page, nowMs);
+      lease.append(page);
     else return;
     this.#memoryBytes += page.memoryBytes;
   }

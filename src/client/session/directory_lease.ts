@@ -1,21 +1,13 @@
 /**
- * The leased pages of one directory, and when their lease is worth a renewal. Pure.
+ * The leased pages of one directory. Pure.
  * @module
  */
 
-import { renewalThresholdOf, SLOW_BACKOFF } from "../../common/listing_costs.ts";
 import { mark } from "../../common/marks.ts";
+import { RenewalPolicy } from "../../common/renewal_policy.ts";
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 
-/** A renewal begins when this share of the lease is left, or earlier if it will be slow. */
-const AHEAD_SHARE = 0.1;
-/** The leader lists nothing in the first half of a sync interval. */
-const AHEAD_SHARE_MAX = 0.4;
-const AHEAD_ROUND_TRIPS = 1.5;
-/** A busy leader's time for one key of a listing that it need not parse. */
-const AHEAD_MS_PER_CHILD = 0.012;
-const BACKOFF_MS_MIN = 5000;
 /** Block locations change without a recall, so the pages are fetched again after this time. */
 const AGE_MS_MAX = 900_000;
 
@@ -26,14 +18,13 @@ export class DirectoryLease {
   memoryBytes = 0;
   hitCount = 0;
   readonly #pages: LeasedPage[] = [];
-  /** Since the last renewal; no more than pay for the next one. */
-  readonly #usedNames = new Set<string>();
-  #renewAtMs = 0;
+  readonly policy = new RenewalPolicy();
+  #durationMs = 0;
 
-  constructor(first: LeasedPage, nowMs: number) {
+  constructor(first: LeasedPage) {
     this.watch = first.watch;
     this.watchedUntilMs = first.watchedUntilMs;
-    this.append(first, nowMs);
+    this.append(first);
   }
 
   /** Null when it has all pages. */
@@ -48,10 +39,10 @@ export class DirectoryLease {
     return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
   }
 
-  append(page: LeasedPage, nowMs: number): void {
+  append(page: LeasedPage): void {
     this.#pages.push(page);
     this.memoryBytes += page.memoryBytes;
-    this.#extend(page, nowMs);
+    this.#extend(page);
   }
 
   /** A page in use is fetched again, and serves meanwhile. */
@@ -71,33 +62,19 @@ export class DirectoryLease {
 
   renew(answer: LeasedPage, nowMs: number): void {
     mark("directoryLease.renewed");
-    const hasGrown = answer.watch.endMs > Math.max(nowMs, this.watch.endMs);
-    this.#usedNames.clear();
-    this.#extend(answer, nowMs);
-    if (!hasGrown)
-      this.#renewAtMs = nowMs + Math.max(BACKOFF_MS_MIN, SLOW_BACKOFF * (nowMs - answer.sentMs));
+    this.#extend(answer);
+    this.policy.noteRenewal(answer.sentMs, nowMs, answer.watch.endMs);
   }
 
-  #extend({ sentMs, watch: { endMs }, watchedUntilMs }: LeasedPage, nowMs: number): void {
+  #extend({ sentMs, watch: { endMs }, watchedUntilMs, childCount }: LeasedPage): void {
     this.watch = { ...this.watch, endMs };
     this.watchedUntilMs = watchedUntilMs;
-    const listingShare = (AHEAD_MS_PER_CHILD * this.first.childCount) / Math.max(1, endMs - sentMs);
-    const share = Math.min(AHEAD_SHARE_MAX, Math.max(AHEAD_SHARE, listingShare));
-    this.#renewAtMs =
-      endMs - Math.max(share * (endMs - sentMs), AHEAD_ROUND_TRIPS * (nowMs - sentMs));
-  }
-
-  noteUse(name: string): void {
-    if (!this.isPaid) this.#usedNames.add(name);
-  }
-
-  /** Whether enough names are in use for a renewal, which may cost a listing in the store. */
-  get isPaid(): boolean {
-    return this.#usedNames.size >= renewalThresholdOf(this.first.childCount);
+    this.#durationMs = endMs - sentMs;
+    this.policy.childCount = childCount;
   }
 
   isDue(nowMs: number): boolean {
-    return this.isPaid && nowMs >= this.#renewAtMs;
+    return this.policy.isDue(nowMs, this.watch.endMs, this.#durationMs);
   }
 
   pageAfter(name: string): LeasedPage | undefined {

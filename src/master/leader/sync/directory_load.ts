@@ -1,10 +1,11 @@
 /**
  * One attempt to list a directory in its under store. Each piece is journaled while the store
  * fetches the next one. Known children that the store has not shown are removed at the end.
+ * A piece with a known digest is not compared, which costs several times as much as fetching it.
  * @module
  */
+import { createHash } from "node:crypto";
 import {
-  type PageValidator,
   type TakePiece,
   TEMPORARY_PREFIX,
   type UfsStatus,
@@ -12,9 +13,9 @@ import {
 import { SkippedNames } from "../../model/skipped_names.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { Finding } from "./difference.ts";
-import { digestOf } from "./listing_digests.ts";
 import { type ListingProgress, limitOf } from "./listing_progress.ts";
 import { absent, type Observed, OUTDATED, type Reconciler } from "./reconciler.ts";
+import type { PageDigest } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import type { Prefetched } from "./tree_walks.ts";
 import { FACTS_MAX, LINE_MAX, reachable } from "./ufs_facts.ts";
@@ -23,6 +24,14 @@ import { FACTS_MAX, LINE_MAX, reachable } from "./ufs_facts.ts";
 const VALIDATED_CHILDREN_MIN = 100;
 /** Some stores ignore where a page is to begin, or put a request's id into it. */
 const FAILED_VALIDATIONS_MAX = 3;
+
+/** For a piece without a digest from its driver. Covers all that `differenceOf` compares. */
+function digestOf(piece: readonly UfsStatus[]): string {
+  const lines = piece.map(({ name, isDirectory, lengthBytes, lastModifiedMs, fingerprint }) =>
+    isDirectory ? `${name}/` : `${name}/${lengthBytes}/${lastModifiedMs}/${fingerprint}`,
+  );
+  return createHash("sha256").update(lines.join("\0")).digest("base64");
+}
 
 export class DirectoryLoad {
   readonly #parts: SyncParts;
@@ -39,10 +48,9 @@ export class DirectoryLoad {
   #applied = Promise.resolve();
   #shownCount = 0;
   #hasSkipped = false;
-  readonly #digests: string[] = [];
-  readonly #validators: PageValidator[] = [];
+  readonly #digests: PageDigest[] = [];
   /** The digests that the directory agreed with at the start, until a piece differs. */
-  #expected: readonly string[] | undefined;
+  #expected: readonly PageDigest[] | undefined;
   /** The names of the pieces until then; joined, since each would keep the whole answer. */
   readonly #matched: string[] = [];
   /** The store has promised that no name before this one is left. */
@@ -56,20 +64,21 @@ export class DirectoryLoad {
     this.#progress = to;
     this.#isFirst = inode.kind === "directory" && !inode.isListed;
     this.#contested = new Set(reconciler.observations.lookupsBeside(observed.observation));
-    if (!this.#isFirst) this.#expected = reconciler.digests.get(observed.id)?.digests;
+    if (!this.#isFirst) this.#expected = reconciler.known.of(observed.id).digests;
   }
 
   /** @returns whether the store has the directory */
   async run(prefetch: () => Promise<Prefetched | null>): Promise<boolean> {
-    const { directory } = this.#observed;
+    const { id, directory } = this.#observed;
+    const { known } = this.#reconciler;
     if (this.#expected === undefined) await this.#beginComparing();
     const window = await prefetch();
     const isValidated = window === null && (await this.#revalidate());
     const exists = isValidated || (await this.#read(window).finally(() => this.#applied));
     if (this.#shownCount > 0 && !exists) throw OUTDATED; // it has vanished half way
     if (isValidated || (exists && this.#digests.length === this.#expected?.length)) {
-      const agreed = this.#agreed();
-      if (agreed !== undefined) agreed.validators = this.#wholeValidators() ?? agreed.validators;
+      if (!isValidated && known.of(id).digests === this.#expected)
+        known.note(id, { digests: this.#digests, isChanging: false });
       // Also without findings, since it outdates older flat listings.
       await this.#reconciler.apply(this.#observed, this.#lastFindings());
       return true;
@@ -81,39 +90,26 @@ export class DirectoryLoad {
     await this.#journalSkipped();
     // A missing folder may still appear, so it does not count as listed.
     await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
-    if (exists && this.#agreesWithListing()) this.#keepDigests();
+    if (exists && this.#agreesWithListing())
+      known.note(id, { digests: this.#digests, isChanging: !this.#isFirst });
     return exists;
   }
 
-  /** The directory's digests and validators, unless it has changed since the start. */
-  #agreed() {
-    const agreed = this.#reconciler.digests.get(this.#observed.id);
-    return agreed?.digests === this.#expected ? agreed : undefined;
-  }
-
-  /** @returns whether the store shows the expected pieces. Contested names need their rows. */
+  /**
+   * Has the driver compare the digests. If one differs, the directory is requested twice.
+   * @returns whether the store shows the expected pieces. Contested names need their rows.
+   */
   async #revalidate(): Promise<boolean> {
-    const { store, within } = this.#observed.directory;
-    const agreed = this.#agreed();
-    if (agreed?.validators === undefined || this.#contested.size > 0) return false;
-    if (agreed.failedCount === FAILED_VALIDATIONS_MAX) return false;
-    const isSame = await store.isListedAs(within, agreed.validators);
-    agreed.failedCount = isSame ? 0 : agreed.failedCount + 1;
+    const { id, directory } = this.#observed;
+    const { digests, isChanging, failedCount } = this.#reconciler.known.of(id);
+    if (digests !== this.#expected || !digests?.every((page) => "after" in page)) return false;
+    const inode = this.#parts.state.view.inode(id);
+    if (inode?.kind !== "directory" || inode.childCount < VALIDATED_CHILDREN_MIN) return false;
+    if (isChanging || this.#contested.size > 0) return false;
+    if (failedCount === FAILED_VALIDATIONS_MAX) return false;
+    const isSame = await directory.store.isListedAs(directory.within, digests);
+    this.#reconciler.known.note(id, { failedCount: isSame ? 0 : failedCount + 1 });
     return isSame;
-  }
-
-  /** A directory that has changed gets no validators, so one that keeps changing is listed once. */
-  #keepDigests(): void {
-    this.#reconciler.digests.set(this.#observed.id, {
-      digests: this.#digests,
-      validators: this.#isFirst ? this.#wholeValidators() : undefined,
-      failedCount: 0,
-    });
-  }
-
-  #wholeValidators(): readonly PageValidator[] | undefined {
-    const hasAll = this.#validators.length === this.#digests.length;
-    return hasAll && this.#shownCount >= VALIDATED_CHILDREN_MIN ? this.#validators : undefined;
   }
 
   #lastFindings(): Finding[] {
@@ -140,8 +136,8 @@ export class DirectoryLoad {
 
   async #read(window: Prefetched | null): Promise<boolean> {
     const { directory, observation } = this.#observed;
-    const isExpected = (piece: readonly UfsStatus[]) => digestOf(piece) === this.#expected?.join();
-    if (window !== null && this.#expected !== undefined && !isExpected(window.children))
+    const expected = this.#expected?.map(({ digest }) => digest).join();
+    if (window !== null && expected !== undefined && digestOf(window.children) !== expected)
       await this.#beginComparing();
     // Some servers omit keys from flat listings, so these remove nothing.
     const shown = new Set(window?.children.map(({ name }) => name));
@@ -156,8 +152,7 @@ export class DirectoryLoad {
     const { store, within } = this.#observed.directory;
     if (this.#observed.observation.isVoid) throw OUTDATED;
     this.#shownCount += piece.length;
-    if (validator !== undefined) this.#validators.push(validator);
-    if (this.#matches(piece)) return;
+    if (this.#matches(piece, validator ?? { digest: digestOf(piece) })) return;
     if (this.#expected !== undefined) await this.#beginComparing();
     for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);
     if (before !== undefined && this.#isFirst) this.#advance(before);
@@ -170,10 +165,9 @@ export class DirectoryLoad {
   };
 
   /** Notes a piece. @returns whether the namespace is known to agree with it */
-  #matches(piece: readonly UfsStatus[]): boolean {
-    const digest = digestOf(piece);
-    const position = this.#digests.push(digest) - 1;
-    if (digest !== this.#expected?.[position]) return false;
+  #matches(piece: readonly UfsStatus[], page: PageDigest): boolean {
+    const position = this.#digests.push(page) - 1;
+    if (page.digest !== this.#expected?.[position]?.digest) return false;
     this.#matched.push(piece.map(({ name }) => name).join("/"));
     for (const child of piece) if (this.#contested.has(child.name)) this.#add(child);
     return true;

@@ -1,22 +1,19 @@
 /**
  * Syncs a bucket's directory by one listing where many of its names are in use, and does so before
  * the sync interval ends. A few names in a large directory still take one lookup each.
- *
- * This only adds observations. Whether one is recent enough for a call is decided as before.
  * @module
  */
 
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { mark } from "../../../common/marks.ts";
+import type { Path } from "../../../common/path.ts";
 import {
   AWAITED_CHILDREN_MAX,
   KEYS_PER_LOOKUP,
-  renewalThresholdOf,
-  SLOW_BACKOFF,
-} from "../../../common/listing_costs.ts";
-import { mark } from "../../../common/marks.ts";
-import type { Path } from "../../../common/path.ts";
+  RenewalPolicy,
+} from "../../../common/renewal_policy.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { StoreDirectory } from "./store_directory.ts";
@@ -26,22 +23,15 @@ import { OF_OBJECTS } from "./ufs_facts.ts";
 
 /** The size of a directory that was never listed is unknown. */
 const UNLISTED_NAMES_MIN = 32;
-/** Names count once this share of the interval has passed since the last listing. */
-const DUE_SHARE = 0.75;
 const DIRECTORIES_MAX = 10_000;
 
 const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
 
-/** The use of a directory during one interval. */
+/** The use of a directory, which counts for one interval. */
 type Demand = {
-  begunMs: number;
+  readonly policy: RenewalPolicy;
   endMs: number;
-  readonly names: Set<string>;
-  /** The number of names that pays for a listing. */
-  threshold: number;
-  renewal: Promise<void> | null;
-  /** Whether a listing was too slow to be of use. */
-  wasSlow: boolean;
+  renewal?: Promise<void> | undefined;
 };
 
 export class DirectoryRenewals {
@@ -59,68 +49,47 @@ export class DirectoryRenewals {
    * @returns a running listing that is worth waiting for; it ignores errors of the store
    */
   noteUse(directory: DirectoryInode, name: string, intervalMs: number): Promise<void> | undefined {
-    if (this.#queries.listingAgeMs(directory.id) < DUE_SHARE * intervalMs) return;
-    const demand = this.#demandOf(directory, intervalMs);
-    if (demand.threshold === Infinity) return;
-    if (demand.renewal === null && demand.names.add(name).size >= demand.threshold)
-      demand.renewal = this.#renew(directory, demand, intervalMs);
-    const isShort = directory.isListed && directory.childCount <= AWAITED_CHILDREN_MAX;
-    return isShort ? (demand.renewal ?? undefined) : undefined;
-  }
-
-  #demandOf(directory: DirectoryInode, intervalMs: number): Demand {
+    const { id, isListed, childCount } = directory;
     const nowMs = this.#queries.now();
-    const known = this.#demands.get(directory.id);
-    if (known !== undefined && (known.renewal !== null || nowMs < known.endMs)) return known;
-    const threshold = this.#thresholdOf(directory);
-    const demand: Demand = {
-      begunMs: nowMs,
-      endMs: nowMs + intervalMs,
-      names: new Set(),
-      threshold,
-      renewal: null,
-      wasSlow: false,
-    };
-    this.#demands.set(directory.id, demand);
-    return demand;
+    const demand = this.#demands.get(id) ?? { policy: new RenewalPolicy(), endMs: nowMs };
+    const { policy } = demand;
+    if (nowMs >= demand.endMs && demand.renewal === undefined) {
+      policy.names.clear();
+      policy.childCount = Math.max(childCount, isListed ? 0 : UNLISTED_NAMES_MIN * KEYS_PER_LOOKUP);
+      demand.endMs = nowMs + intervalMs;
+      this.#demands.set(id, demand);
+    }
+    policy.noteUse(name);
+    if (!policy.isDue(nowMs, this.#queries.known.of(id).listedMs + intervalMs, intervalMs)) return;
+    if (demand.renewal === undefined && !this.#isOfObjects(id)) return void policy.names.clear();
+    demand.renewal ??= this.#renew(directory, demand, intervalMs).finally(() => {
+      demand.renewal = undefined;
+    });
+    return isListed && childCount <= AWAITED_CHILDREN_MAX ? demand.renewal : undefined;
   }
 
   /** Listing a folder takes one `stat` for each child, and so saves nothing. */
-  #thresholdOf({ id, isListed, childCount }: DirectoryInode): number {
+  #isOfObjects(id: InodeId): boolean {
     const { state, ufs } = this.#parts;
     const path = state.view.pathOf(id);
     const store = path && storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri);
-    if (!store || !OF_OBJECTS.test(store.type)) return Infinity;
-    return Math.max(isListed ? 0 : UNLISTED_NAMES_MIN, renewalThresholdOf(childCount));
+    return store ? OF_OBJECTS.test(store.type) : false;
   }
 
-  async #renew(directory: DirectoryInode, demand: Demand, intervalMs: number): Promise<void> {
-    const begunMs = this.#queries.now();
+  async #renew({ id, isListed }: DirectoryInode, demand: Demand, intervalMs: number) {
+    const { policy } = demand;
+    const [begunMs, path] = [this.#queries.now(), this.#parts.state.view.pathOf(id)];
+    const paidKeys = policy.names.size * KEYS_PER_LOOKUP;
     try {
-      await this.#list(directory, demand);
+      if (!isListed && path !== null) await this.#requireAtMost(path, paidKeys);
+      const sinceMs = begunMs - intervalMs / 2;
+      await this.#queries.list(id, { sinceMs, walk: null, streams: false });
       mark("sync.renewedByListing");
-      const tookMs = this.#queries.now() - begunMs;
-      if (tookMs < DUE_SHARE * intervalMs) this.#demands.delete(directory.id);
-      else this.#noteSlow(demand, tookMs);
+      policy.noteRenewal(begunMs, this.#queries.now(), begunMs + intervalMs);
+      demand.endMs = begunMs;
     } catch {
-      demand.threshold *= 2; // lookups go on, and report what is wrong
+      policy.childCount = 2 * paidKeys; // lookups go on, and report what is wrong
     }
-    demand.renewal = null;
-  }
-
-  /** The next listing is due already. It is tried once, since digests may now make it faster. */
-  #noteSlow(demand: Demand, tookMs: number): void {
-    if (demand.wasSlow) demand.threshold = Infinity;
-    demand.wasSlow = true;
-    demand.names.clear();
-    demand.begunMs = this.#queries.now();
-    demand.endMs = demand.begunMs + SLOW_BACKOFF * tookMs;
-  }
-
-  async #list({ id, isListed }: DirectoryInode, { names, begunMs }: Demand): Promise<void> {
-    const path = this.#parts.state.view.pathOf(id);
-    if (!isListed && path !== null) await this.#requireAtMost(path, names.size * KEYS_PER_LOOKUP);
-    await this.#queries.list(id, { sinceMs: begunMs, walk: null, streams: false });
   }
 
   async #requireAtMost(path: Path, keyCount: number): Promise<void> {

@@ -18,10 +18,10 @@ import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
 import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./difference.ts";
 import { isUnexamined, LINKS_MAX, withLinkTargets } from "./link_files.ts";
-import { type ListingDigests, listingDigests } from "./listing_digests.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import { type Observation, Observations, type Scope } from "./observations.ts";
 import { StoreDirectory } from "./store_directory.ts";
+import { StoreKnowledge } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { ATTEMPTS_MAX, changesTooFast, FACTS_MAX } from "./ufs_facts.ts";
 
@@ -37,14 +37,14 @@ export type Observed = {
 
 export class Reconciler {
   readonly observations: Observations;
-  readonly digests: ListingDigests;
+  readonly known: StoreKnowledge;
   readonly #parts: SyncParts;
   readonly #moved = new MovedObjects();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
     this.observations = new Observations(parts);
-    this.digests = listingDigests(parts);
+    this.known = new StoreKnowledge(parts, () => this.observations.now());
   }
 
   /**

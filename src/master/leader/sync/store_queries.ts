@@ -3,31 +3,21 @@
  *
  * Each call names the time `sinceMs` from which it accepts observations. One query runs for a name
  * or directory at a time. Calls that it does not satisfy wait for its end, and share the next one.
- * The times are not replicated; a forgotten one costs another query.
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, type Path } from "../../../common/path.ts";
-import type { DirectoryInode, Inode } from "../../model/inode.ts";
+import type { Inode } from "../../model/inode.ts";
 import { wasOnlyCached } from "../../model/listed_before.ts";
 import type { Loading, Prepared } from "../../model/listing.ts";
-import { Absences, type Name } from "./absences.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryLoad } from "./directory_load.ts";
 import { ListingProgress } from "./listing_progress.ts";
 import { type Observed, OUTDATED, Reconciler } from "./reconciler.ts";
+import { EVER, type Name, type StoreKnowledge } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { TreeWalks, type WalkHint } from "./tree_walks.ts";
-
-/** Same as the default of Alluxio's `alluxio.master.ufs.path.cache.capacity`. */
-const TIMES_MAX = 100_000;
-
-/** As `sinceMs`: whatever the namespace has will do. */
-export const CACHED = -Infinity;
-/** As `sinceMs`: any observation by this master will do. */
-export const EVER = -Number.MAX_VALUE;
 
 export type ListQuery = {
   readonly sinceMs: number;
@@ -36,86 +26,32 @@ export type ListQuery = {
   readonly streams: boolean;
 };
 
-function note(times: BoundedMap<InodeId, number>, id: InodeId, atMs: number): void {
-  times.delete(id); // so that it is forgotten last
-  times.set(id, atMs);
-}
-
 export class StoreQueries {
-  readonly absences: Absences;
+  readonly known: StoreKnowledge;
   readonly #parts: SyncParts;
   readonly #reconciler: Reconciler;
   readonly #walks: TreeWalks;
-  readonly #lookedUpMs = new BoundedMap<InodeId, number>(TIMES_MAX);
-  readonly #listedMs = new BoundedMap<InodeId, number>(TIMES_MAX);
-  /** When this leader created directories, which were empty then. */
-  readonly #createdMs = new BoundedMap<InodeId, number>(TIMES_MAX);
-  /** Directories in which the last lookup of an unknown name found nothing. */
-  readonly #missedIn = new BoundedMap<InodeId, true>(TIMES_MAX);
   readonly #lookups = new Map<string, Promise<boolean | null>>();
   readonly #listings = new Map<InodeId, ListingProgress>();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
-    this.absences = new Absences(parts.state);
     this.#reconciler = new Reconciler(parts);
+    this.known = this.#reconciler.known;
     this.#walks = new TreeWalks(parts, this.#reconciler.observations);
     parts.state.onStoreChange((change) => {
       if (change.kind === "evicted") this.#listings.get(change.inode.parentId)?.noteGap();
     });
-    parts.state.onChanges(({ newDirectories }) => {
-      for (const id of newDirectories) if (parts.isReady()) this.#createdMs.set(id, this.now());
-    });
-    parts.intents.onConfirmed((id, sinceMs) => note(this.#lookedUpMs, id, sinceMs));
   }
 
   now(): number {
     return this.#reconciler.observations.now();
   }
 
-  /** Infinity when this master knows of no listing. */
-  listingAgeMs(id: InodeId): number {
-    return this.now() - (this.#listedMs.get(id) ?? CACHED);
-  }
-
-  /** Infinity unless this leader has created the directory. */
-  ownAgeMs(id: InodeId): number {
-    return this.now() - (this.#createdMs.get(id) ?? CACHED);
-  }
-
-  /** Whether a lookup is of no use. A missing root removes no mount point: it may come back. */
-  isFresh(inode: Inode | null, sinceMs: number): boolean {
-    if (inode === null) return false;
-    if (sinceMs === CACHED || (inode.kind === "file" && !isSettled(this.#parts.state.view, inode)))
-      return true;
-    const times = [this.#lookedUpMs.get(inode.id), this.#listedMs.get(inode.parentId)];
-    if (times.some((atMs = CACHED) => atMs >= sinceMs)) return true;
-    const { view } = this.#parts.state;
-    const path = view.pathOf(inode.id);
-    return path === null || view.mounts().isMountPoint(path);
-  }
-
-  /** Whether this leader has created a directory since then, and has found no other of its name. */
-  isOwn(inode: Inode, sinceMs: number): boolean {
-    return (
-      inode.kind === "directory" &&
-      inode.isListed &&
-      (this.#createdMs.get(inode.id) ?? CACHED) >= sinceMs
-    );
-  }
-
-  /** Whether the namespace has had all children of a directory at some time since then. */
-  isComplete(directory: DirectoryInode, sinceMs: number): boolean {
-    return (
-      this.isOwn(directory, sinceMs) ||
-      (directory.isListed && (this.#listedMs.get(directory.id) ?? CACHED) >= sinceMs)
-    );
-  }
-
   /** Whether an earlier or running query may say that the store lacks a name. */
   mayDeny(name: Name, ufsDirectory: string): boolean {
     return (
-      this.absences.isKnown(name, EVER) ||
+      this.known.isAbsent(name, EVER) ||
       this.#reconciler.observations.isObserved(ufsDirectory, name.name)
     );
   }
@@ -128,7 +64,7 @@ export class StoreQueries {
   async lookUp({ parentId, name }: Name, sinceMs: number, isRead = true) {
     const key = `${parentId}/${name}`;
     await this.#lookups.get(key)?.catch(() => {}); // reported to the earlier call
-    if (this.isFresh(this.#parts.state.view.child(parentId, name), sinceMs)) return false;
+    if (this.known.isFresh(this.#parts.state.view.child(parentId, name), sinceMs)) return false;
     const lookup =
       this.#lookups.get(key) ??
       this.#reconciler
@@ -143,7 +79,10 @@ export class StoreQueries {
     if (known !== null) return known.kind === "file";
     const parent = this.#parts.state.view.inode(parentId);
     return (
-      isRead && parent?.kind === "directory" && !parent.isListed && !this.#missedIn.get(parentId)
+      isRead &&
+      parent?.kind === "directory" &&
+      !parent.isListed &&
+      !this.known.of(parentId).hasMissed
     );
   }
 
@@ -155,8 +94,7 @@ export class StoreQueries {
       directory.pathOf(name),
       this.#expectsFile(id, known, isRead),
     );
-    if (known === null && status === null) this.#missedIn.set(id, true);
-    else if (known === null) this.#missedIn.delete(id);
+    if (known === null) this.known.note(id, { hasMissed: status === null });
     const missing = status === null ? view.child(id, name) : null;
     if (missing !== null && isSettled(this.#parts.state.view, missing))
       await directory.requireRoot(directory.pathOf(name));
@@ -169,9 +107,9 @@ export class StoreQueries {
     // A change that has brought another inode is newer than the call.
     const isReplaced = childId !== null && childId !== known?.id;
     if (observation.changed.has(name) && !isReplaced) throw OUTDATED;
-    if (childId !== null) note(this.#lookedUpMs, childId, observation.begunMs);
+    if (childId !== null) this.known.noteFound(childId, observation.begunMs);
     else if (status === null && observation.holdsFor(name))
-      this.absences.note({ parentId: id, name }, observation.begunMs);
+      this.known.noteAbsent({ parentId: id, name }, observation.begunMs);
     return fact === null;
   }
 
@@ -183,7 +121,7 @@ export class StoreQueries {
   #isListed(id: InodeId, sinceMs: number): boolean {
     const directory = this.#parts.state.view.inode(id);
     if (directory?.kind !== "directory" || !directory.isInUfs) return true;
-    return directory.isListed && (this.#listedMs.get(id) ?? CACHED) >= sinceMs;
+    return directory.isListed && this.known.of(id).listedMs >= sinceMs;
   }
 
   /** Follows the running listing, and then another one if that was too old for the call. */
@@ -221,7 +159,7 @@ export class StoreQueries {
       const load = new DirectoryLoad(this.#parts, this.#reconciler, observed, progress);
       const isThere = await load.run(() => this.#walks.enter(walk, directory));
       progress.begunMs = Math.min(progress.begunMs, observation.begunMs);
-      note(this.#listedMs, id, observation.begunMs);
+      this.known.note(id, { listedMs: observation.begunMs });
       return isThere;
     });
     // If it stayed as an empty directory, readers would take the names that they have for all.

@@ -23,7 +23,8 @@ import { asStoreWait } from "../store_wait.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryRenewals } from "./directory_renewals.ts";
 import { StoreDirectory } from "./store_directory.ts";
-import { CACHED, EVER, StoreQueries } from "./store_queries.ts";
+import { CACHED, EVER, type StoreKnowledge } from "./store_knowledge.ts";
+import { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { type TreeWalk, type WalkHint, WINDOW_TTL_MS } from "./tree_walks.ts";
 import { ATTEMPTS_MAX, changesTooFast } from "./ufs_facts.ts";
@@ -112,12 +113,14 @@ const NOW = freshnessFor({ syncIntervalMs: 0 });
 export class UfsLoader {
   readonly #parts: Parts;
   readonly #queries: StoreQueries;
+  readonly #known: StoreKnowledge;
   readonly #renewals: DirectoryRenewals;
   #toldFailureMs = -Infinity;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#queries = new StoreQueries(parts);
+    this.#known = this.#queries.known;
     this.#renewals = new DirectoryRenewals(parts, this.#queries);
   }
 
@@ -143,10 +146,10 @@ export class UfsLoader {
     const [parent, inode] = [walk.inodes.at(-2), targetOf(walk)];
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs <= 0 || parent?.kind !== "directory" || inode?.isInUfs !== true) return;
-    const isOwn = this.#queries.isOwn(parent, sinceMs) && this.#cachesAbsence(path);
-    if (isOwn && this.#queries.isFresh(inode, sinceMs)) return;
+    const isOwn = this.#known.isOwn(parent, sinceMs) && this.#cachesAbsence(path);
+    if (isOwn && this.#known.isFresh(inode, sinceMs)) return;
     const renewal = this.#renewals.noteUse(parent, inode.name, intervalMs);
-    if (renewal === undefined || this.#queries.isFresh(inode, sinceMs)) return;
+    if (renewal === undefined || this.#known.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, () => renewal);
   }
 
@@ -155,7 +158,7 @@ export class UfsLoader {
     const next = missingOn(this.#walk(path), false);
     const intervalMs = this.#intervalAt(path, freshness);
     if (next === null || intervalMs <= 0 || !this.#cachesAbsence(path)) return;
-    if (this.#queries.isComplete(next.parent, sinceMs)) return;
+    if (this.#known.isComplete(next.parent, sinceMs)) return;
     const renewal = this.#renewals.noteUse(next.parent, next.name, intervalMs);
     return renewal && this.#orCached(path, freshness, () => renewal);
   }
@@ -165,8 +168,9 @@ export class UfsLoader {
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs < 0) return Infinity;
     if (!inode.isInUfs) return intervalMs;
-    const ownAgeMs = this.#cachesAbsence(path) ? this.#queries.ownAgeMs(inode.id) : Infinity;
-    return intervalMs - Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id));
+    const { listedMs, createdMs } = this.#known.of(inode.id);
+    const knownMs = Math.max(listedMs, this.#cachesAbsence(path) ? createdMs : CACHED);
+    return knownMs + intervalMs - this.#queries.now();
   }
 
   /** Lists a directory whose sync is due within `aheadMs`, or within half of its interval. */
@@ -282,10 +286,10 @@ export class UfsLoader {
   /** Syncs the last existing inode of a path; if that is gone, the one above it too. */
   #sync(path: Path, freshness: Freshness, sinceMs: number): Work {
     const inode = lastOf(this.#walk(path));
-    if (this.#queries.isOwn(inode, sinceMs) && this.#isInBucket(path)) return;
+    if (this.#known.isOwn(inode, sinceMs) && this.#isInBucket(path)) return;
     if (!inode.isInUfs && !isSettled(this.#parts.state.view, inode))
       return this.#merge(path, sinceMs);
-    if (this.#queries.isFresh(inode, sinceMs)) return;
+    if (this.#known.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, async () => {
       await this.#queries.lookUp(inode, sinceMs);
       const isGone = inode.kind === "directory" && lastOf(this.#walk(path)).id === inode.parentId;
@@ -303,7 +307,7 @@ export class UfsLoader {
       const merged = this.#orRestored(path, () => this.#mergeAll(path, Math.max(sinceMs, EVER)));
       return merged.catch((error: unknown) => this.#tolerate(path, error));
     }
-    if (this.#queries.isFresh(top, sinceMs)) return;
+    if (this.#known.isFresh(top, sinceMs)) return;
     return this.#orCached(path, NOW, () => this.#mergeAll(path, sinceMs));
   }
 
@@ -317,7 +321,7 @@ export class UfsLoader {
 
   /** Whether an unpersisted directory comes from a backup, and was not looked for since. */
   #isRestored(directory: DirectoryInode): boolean {
-    if (!wasOnlyCached(directory) || this.#queries.isFresh(directory, EVER)) return false;
+    if (!wasOnlyCached(directory) || this.#known.isFresh(directory, EVER)) return false;
     const parent = this.#parts.state.view.existing(directory.parentId);
     return parent.kind === "directory" && !parent.isListed;
   }
@@ -329,7 +333,7 @@ export class UfsLoader {
     if (lastOf(walk).isInUfs || lastOf(walk).kind === "file") return load(walk);
     const isSought = search.made === null && walk.missing.length > 0;
     const isOwn =
-      isSought && this.#cachesAbsence(path) && this.#queries.isOwn(lastOf(walk), search.sinceMs);
+      isSought && this.#cachesAbsence(path) && this.#known.isOwn(lastOf(walk), search.sinceMs);
     const merged = this.#merge(
       path,
       isSought && !isOwn ? this.#absentSinceMs(path, search) : CACHED,
@@ -341,11 +345,11 @@ export class UfsLoader {
   #soughtOn(path: Path, walk: Walk, search: Search) {
     const next = missingOn(walk, search.made !== null);
     if (next === null) return null;
-    if (this.#cachesAbsence(path) && this.#queries.isComplete(next.parent, search.sinceMs)) {
+    if (this.#cachesAbsence(path) && this.#known.isComplete(next.parent, search.sinceMs)) {
       mark("absence.knownByListing");
       return null;
     }
-    if (!this.#queries.absences.isKnown(next, this.#absentSinceMs(path, search))) return next;
+    if (!this.#known.isAbsent(next, this.#absentSinceMs(path, search))) return next;
     mark("absence.knownByLookup");
     return null;
   }
@@ -398,7 +402,7 @@ export class UfsLoader {
     const isSynced = directory.isListed || this.#intervalAt(path, freshness) === 0;
     const sinceMs = isSynced ? this.#sinceMs(path, freshness) : CACHED;
     if (directory.isListed && sinceMs === CACHED) return;
-    if (this.#queries.isOwn(directory, sinceMs) && this.#cachesAbsence(path)) return;
+    if (this.#known.isOwn(directory, sinceMs) && this.#cachesAbsence(path)) return;
     const walk = this.#walkAt(path, freshness);
     if (isUnknown(directory)) return this.#queries.list(id, { sinceMs, walk, streams });
     const list = async () => {
