@@ -245,8 +245,8 @@ export const BLIND_BUGS = [
     name: "lookupCountsAsReadPermission",
     area: "permissions",
     file: "src/fuse/names/view.ts",
-    find: "watch, accessBits = 0 } = known;",
-    replace: "watch, accessBits = READ } = known;",
+    find: "identity, accessBits = 0 } = known;",
+    replace: "identity, accessBits = READ } = known;",
     effect: "On a mount, a user who may only look a small file up can open it for reading.",
   },
   {

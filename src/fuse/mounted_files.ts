@@ -143,7 +143,8 @@ export class MountedFiles {
       },
       recorder,
     );
-    const view = new View(cluster, new Nodes(root, recorder), accounts, kernel, parts);
+    const nodes = new Nodes(root, recorder);
+    const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
     const external = new ExternalWrites(view);
     this.#view = view;
     this.#files = new OpenFiles(

@@ -50,10 +50,10 @@ export class Tree {
       (await view.leased(actor, parent, name)) ??
       (await view.lookup(actor, parent, name).catch((error: unknown) => {
         if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
-        view.noteLookup(actor, null);
         throw error;
       }));
-    view.noteLookup(actor, known.status);
+    const node = known.status.isDirectory ? view.nodes.find(known.status) : undefined;
+    if (node !== undefined && node.path !== known.status.path) view.retries.noteMoved(actor);
     return view.entryOf(view.nodeAt(parent, name, known), known);
   }
 
@@ -99,7 +99,7 @@ export class Tree {
 
   async link(actor: Actor, parent: Node, { name, existingNode }: OperationOf<"link">) {
     const existing = this.#view.nodes.get(existingNode);
-    this.#view.confirmAncestors(actor, existing.parent);
+    this.#view.retries.confirmAncestors(actor, existing.parent);
     await this.#files.commit(existing);
     return this.#make(
       actor,
@@ -144,7 +144,7 @@ export class Tree {
     { name, toNode, toName, flags }: OperationOf<"rename">,
   ): Promise<void> {
     if ((flags & ~RENAME_FLAG.NO_REPLACE) !== 0) throw new FuseError("EINVAL");
-    this.#view.confirmAncestors(actor, parent);
+    this.#view.retries.confirmAncestors(actor, parent);
     const { nodes, address } = this.#view;
     const toParent = nodes.get(toNode);
     const node = nodes.child(parent, name);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryCache } from "./directory_cache.ts";
@@ -86,4 +87,13 @@ test("a page is fetched again every quarter of an hour, while the old one serves
   pages.mockImplementation(() => new Promise(() => {}) as never);
   for (; pages.callCount() === 2; clock.nowMs += 1000) await use("/1/9/a", clock.nowMs);
   assert.ok(clock.nowMs < 1_830_000);
+});
+
+test("a failed refetch keeps the lease, and is repeated ever less often", async (t) => {
+  const { clock, batches, use, lease, pages } = fixture(t);
+  await lease("/1/9/a", 0);
+  pages.mockImplementation(() => Promise.reject(new RockpoolError("UNAVAILABLE", "away")) as never);
+  for (; clock.nowMs < 1_800_000; clock.nowMs += 1000) await use("/1/9/a", clock.nowMs);
+  assert.ok(batches.length >= 30, `${batches.length} renewals`);
+  assert.equal(pages.callCount(), 5);
 });

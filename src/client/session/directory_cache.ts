@@ -1,19 +1,17 @@
 /**
- * The children of directories, cached under directory leases.
- *
- * A listing brings its lease along. Otherwise misses pay for pages: after several, the next page is
- * leased, so a few names in a large directory cost only their lookups. A lease that ends before it
- * was of use makes the next one cost more, and the hits of a busy one pay for the next one's pages.
+ * The client's metadata cache: single names and whole pages of directories, each under the watch
+ * with which it was read (docs/internals/metadata_cache.md).
  *
  * The use of a lease that will soon expire renews it in the background, and in the same call the
  * others that are due. An expired one is renewed alone, and its reader waits.
  * @module
  */
 
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring } from "../../common/errors.ts";
 import { RENEWALS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
-import { childOf, type Path } from "../../common/path.ts";
+import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
 import { AWAITED_CHILDREN_MAX } from "../../common/renewal_policy.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
@@ -24,13 +22,13 @@ import type { Purpose } from "./sessions.ts";
 
 const MISSED_NAMES_MIN = 6;
 const NEXT_PAGE_MISSES = 16;
-const USEFUL_HITS = 32;
 /** A page costs the leader about as much as so many lookups. */
 const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
 /** Useless pages then add a twentieth to the cost of the lookups. */
 const THRESHOLD_MAX = 20 * HITS_PER_PAGE;
-const DATASET_LOOKUPS_MIN = 1000;
+/** Block locations change without a recall, so a page in use is fetched again after this time. */
+const AGE_MS_MAX = 900_000;
 /** Bounds the listings that one renewal waits for. */
 const RENEWED_CHILDREN_MAX = 32_000;
 /** An unused lease can be renewed for this long. */
@@ -40,16 +38,15 @@ const MISSES_MS = 60_000;
 /** Beyond these limits, files are looked up one by one until a sweep drops the unused leases. */
 const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const DIRECTORIES_MAX = 50_000;
+const NAMES_MAX = 100_000;
 
 type Directory = {
   readonly userKey: string;
   readonly path: Path;
-  /** Since the last request. */
+  /** Since the last request for a page. */
   readonly missedNames: Set<string>;
   missCount: number;
-  /** All hits and misses. */
-  lookupCount: number;
-  /** The misses that pay for a first page. */
+  /** The misses that pay for a first page, or for a newer copy of one. */
   threshold: number;
   /** The hits of the last lease that no page has used up. */
   creditHits: number;
@@ -74,9 +71,13 @@ export interface CacheSource<User> {
 
 export type LeasedChild = { readonly parentNodeId: bigint; readonly status: FileStatus };
 
-export class DirectoryCache<User extends Keyed> {
+type LeasedName = { readonly status: FileStatus; readonly watch?: Watch | undefined };
+
+export class DirectoryCache<User extends Keyed, Answer extends LeasedName = LeasedName> {
   readonly #source: CacheSource<User>;
   readonly #directories = new Map<string, Directory>();
+  readonly #names = new BoundedMap<string, Answer>(NAMES_MAX);
+  readonly #lookups = new Map<string, Promise<Answer>>();
   /** Those whose use has paid for a renewal. */
   readonly #renewable = new Set<Directory>();
   #memoryBytes = 0;
@@ -90,7 +91,6 @@ export class DirectoryCache<User extends Keyed> {
   async find(user: User, path: Path, name: string): Promise<LeasedChild | null> {
     const directory = this.#directoryAt(user, path);
     if (directory === null) return null;
-    directory.lookupCount += 1;
     const fetching = this.#noteUse(user, directory, name);
     if (fetching !== null) await fetching;
     const { lease } = directory;
@@ -113,13 +113,48 @@ export class DirectoryCache<User extends Keyed> {
     const cached = lease?.first.isListed === true ? lease.pageAfter(startAfter) : undefined;
     if (lease && cached && (await this.#isCurrent(directory, lease))) return cached;
     const page = await this.#request(user, path, startAfter, "LISTING");
+    if (page?.startAfter === "") this.#release(directory);
     if (page !== null) this.#keep(directory, page);
     return page;
   }
 
-  /** Whether a directory is in heavy use, with or without a lease. */
-  isDataset(user: User, path: Path): boolean {
-    return (this.#directories.get(keyOf(user, path))?.lookupCount ?? 0) >= DATASET_LOOKUPS_MIN;
+  /** The last answer to `lookUp`, unless a visible change has outdated it. */
+  async lookedUp(user: User, path: Path): Promise<Answer | null> {
+    const answer = this.#names.get(keyOf(user, path));
+    if (answer?.watch === undefined) return null;
+    return (await (await this.#source.session()).isCurrent(path, answer.watch)) ? answer : null;
+  }
+
+  /**
+   * Leases a single name.
+   * @param nodeId shares a running lookup if that finds this node
+   */
+  async lookUp(user: User, path: Path, ask: () => Promise<Answer>, nodeId?: bigint) {
+    const key = keyOf(user, path);
+    const running = nodeId === undefined ? undefined : this.#lookups.get(key);
+    if (running !== undefined && (await running.catch(() => null)) !== null) {
+      mark("directoryLease.sharedLookup");
+      const shared = await this.lookedUp(user, path);
+      if (shared !== null && shared.status.nodeId === nodeId) return shared;
+    }
+    const lookup = ask().finally(() => this.#lookups.delete(key));
+    this.#lookups.set(key, lookup);
+    const answer = await lookup;
+    const { type, isCompleted, linkCount } = answer.status;
+    // The content of a hard link belongs to an inode that may not be watched.
+    if (linkCount > 1) return answer;
+    this.#names.set(key, answer);
+    if (type === "file" && isCompleted && this.#lacksPage(user, path)) {
+      mark("directoryLease.nameInPlaceOfPage");
+      Object.assign(answer.status, { isLeased: true });
+    }
+    return answer;
+  }
+
+  /** Whether a name is worth a page, which has not arrived or is refused. */
+  #lacksPage(user: User, path: Path): boolean {
+    const { lease, missCount = 0 } = this.#directories.get(keyOf(user, parentOf(path))) ?? {};
+    return lease ? lease.pageOf(nameOf(path)) === undefined : missCount >= HITS_PER_PAGE;
   }
 
   /** Notes that a child is read. @returns the others whose prefetch that has earned */
@@ -143,7 +178,6 @@ export class DirectoryCache<User extends Keyed> {
       lease: null,
       fetching: null,
       isInBatch: false,
-      lookupCount: 0,
     };
     this.#directories.set(key, directory);
     this.#sweepLater();
@@ -169,41 +203,28 @@ export class DirectoryCache<User extends Keyed> {
     lease?.policy.noteUse(name);
     if (lease?.policy.isPaid === true) this.#renewable.add(directory);
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
-    else if (isMiss && this.#isPaid(directory, name)) this.#fetchPage(user, directory);
-    else if (!isMiss && lease?.isAged(page, nowMs)) this.#refetch(user, directory, page);
+    else if (isMiss || nowMs >= page.sentMs + AGE_MS_MAX) this.#noteMiss(user, directory, name);
     if (directory.isInBatch) return null;
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
     return isLacking && lease.first.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
   }
 
-  /** Counts a miss. @returns whether the misses have paid for a page */
-  #isPaid(directory: Directory, name: string): boolean {
+  /** Fetches the page of a name once misses have paid for it. After a failure, they pay again. */
+  #noteMiss(user: User, directory: Directory, name: string): void {
     const { lease, missedNames, threshold } = directory;
+    const hasPage = lease?.pageOf(name) !== undefined;
     if (missedNames.size < MISSED_NAMES_MIN) missedNames.add(name);
-    const isDue = ++directory.missCount >= (lease === null ? threshold : NEXT_PAGE_MISSES);
-    if (this.#memoryBytes >= MEMORY_BYTES_MAX) return false;
-    return (
-      directory.creditHits >= HITS_PER_PAGE || (isDue && missedNames.size === MISSED_NAMES_MIN)
-    );
-  }
-
-  #fetchPage(user: User, directory: Directory): void {
-    if (directory.fetching !== null) return;
+    const isDue = ++directory.missCount >= (lease && !hasPage ? NEXT_PAGE_MISSES : threshold);
+    const isSpread = missedNames.size === MISSED_NAMES_MIN;
+    const isPaid = hasPage ? isDue : (isDue && isSpread) || directory.creditHits >= HITS_PER_PAGE;
+    if (!isPaid || directory.fetching !== null || (this.#isFull && !hasPage)) return;
     mark("directoryLease.paidByLookups");
+    directory.missCount = 0;
+    missedNames.clear();
     directory.creditHits -= HITS_PER_PAGE;
-    const answer = this.#request(user, directory.path, directory.lease?.nextAfter ?? "", "LOOKUPS");
+    const answer = this.#request(user, directory.path, lease?.startOf(name) ?? "", "LOOKUPS");
     this.#expect(directory, answer, (page) => this.#keep(directory, page));
-  }
-
-  #refetch(user: User, directory: Directory, old: LeasedPage): void {
-    if (directory.fetching !== null) return;
-    const answer = this.#request(user, directory.path, old.startAfter, "LOOKUPS");
-    this.#expect(directory, answer, (page) => {
-      if (page.nextAfter !== old.nextAfter) return this.#drop(directory);
-      directory.lease?.replace(old, page);
-      this.#memoryBytes += page.memoryBytes - old.memoryBytes;
-    });
   }
 
   #renew(user: User, used: Directory, lease: DirectoryLease): void {
@@ -217,7 +238,7 @@ export class DirectoryCache<User extends Keyed> {
     for (const [position, directory] of batch.entries()) {
       this.#renewable.delete(directory);
       directory.isInBatch = batch.length > 1;
-      const answer = answers.then((pages) => pages[position] ?? null);
+      const answer = answers.then((pages) => pages[position] ?? null, ignoring());
       this.#expect(directory, answer, (page) => directory.lease?.renew(page, performance.now()));
     }
   }
@@ -251,11 +272,8 @@ export class DirectoryCache<User extends Keyed> {
       if (page !== null && (lease?.isContinuedBy(page, performance.now()) ?? true)) accept(page);
       else this.#drop(directory);
     };
-    directory.missCount = 0;
-    directory.missedNames.clear();
     directory.fetching = answer
-      .catch(ignoring())
-      .then(settle)
+      .then(settle, (error: unknown) => ignoring()(error) ?? this.#backOff(directory))
       .finally(() => {
         directory.fetching = null;
         directory.isInBatch = false;
@@ -275,23 +293,28 @@ export class DirectoryCache<User extends Keyed> {
 
   #keep(directory: Directory, page: LeasedPage): void {
     const nowMs = performance.now();
-    if (page.startAfter === "") this.#release(directory);
-    if (this.#memoryBytes >= MEMORY_BYTES_MAX) return;
     const { lease } = directory;
-    if (page.startAfter === "" && nowMs < page.watch.endMs)
+    const bytes = lease?.memoryBytes ?? 0;
+    if (this.#isFull && lease?.pageAfter(page.startAfter) === undefined) return;
+    if (lease?.isContinuedBy(page, nowMs) === true) lease.put(page);
+    else if (page.startAfter === "" && nowMs < page.watch.endMs)
       directory.lease = new DirectoryLease(page);
-    else if (lease?.nextAfter === page.startAfter && lease.isContinuedBy(page, nowMs))
-      lease.append(page);
-    else return;
-    this.#memoryBytes += page.memoryBytes;
+    this.#memoryBytes += (directory.lease?.memoryBytes ?? 0) - bytes;
+  }
+
+  get #isFull(): boolean {
+    return this.#memoryBytes >= MEMORY_BYTES_MAX;
+  }
+
+  #backOff(directory: Directory): void {
+    directory.threshold = Math.min(THRESHOLD_MAX, directory.threshold * BACKOFF);
   }
 
   #drop(directory: Directory): void {
     mark("directoryLease.dropped");
     directory.creditHits = directory.lease?.hitCount ?? 0;
-    const wasOfUse = directory.creditHits >= USEFUL_HITS;
-    const raised = Math.min(THRESHOLD_MAX, directory.threshold * BACKOFF);
-    directory.threshold = wasOfUse ? MISSED_NAMES_MIN : raised;
+    if (directory.creditHits >= HITS_PER_PAGE / 2) directory.threshold = MISSED_NAMES_MIN;
+    else this.#backOff(directory);
     directory.missCount = 0;
     this.#release(directory);
   }
@@ -309,8 +332,7 @@ export class DirectoryCache<User extends Keyed> {
   #sweep(): void {
     const nowMs = performance.now();
     this.#sweeper = null;
-    const isFull =
-      this.#memoryBytes >= MEMORY_BYTES_MAX || this.#directories.size >= DIRECTORIES_MAX;
+    const isFull = this.#isFull || this.#directories.size >= DIRECTORIES_MAX;
     this.#memoryBytes = 0;
     for (const [key, directory] of this.#directories) {
       const { endMs, lease } = directory;

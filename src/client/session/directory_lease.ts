@@ -1,5 +1,5 @@
 /**
- * The leased pages of one directory. Pure.
+ * The leased pages of one directory. They are in order and do not overlap, but may leave gaps. Pure.
  * @module
  */
 
@@ -7,9 +7,6 @@ import { mark } from "../../common/marks.ts";
 import { RenewalPolicy } from "../../common/renewal_policy.ts";
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
-
-/** Block locations change without a recall, so the pages are fetched again after this time. */
-const AGE_MS_MAX = 900_000;
 
 export class DirectoryLease {
   /** Its stamp is that of the first page, so any recall since then ends the lease. */
@@ -24,12 +21,7 @@ export class DirectoryLease {
   constructor(first: LeasedPage) {
     this.watch = first.watch;
     this.watchedUntilMs = first.watchedUntilMs;
-    this.append(first);
-  }
-
-  /** Null when it has all pages. */
-  get nextAfter(): string | null {
-    return this.#pages.at(-1)?.nextAfter ?? null;
+    this.put(first);
   }
 
   /** Whether a later answer is about the same directory, which was watched all the time. */
@@ -39,21 +31,16 @@ export class DirectoryLease {
     return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
   }
 
-  append(page: LeasedPage): void {
-    this.#pages.push(page);
-    this.memoryBytes += page.memoryBytes;
+  /** Adds a page that begins where another one ends, or replaces one. */
+  put(page: LeasedPage): void {
+    const at = this.#countBefore(page.startAfter);
+    if (at > 0 && this.#pages[at - 1]?.nextAfter !== page.startAfter) return;
+    const [old] = this.#pages.splice(at, this.pageAfter(page.startAfter) ? 1 : 0, page);
+    if (old !== undefined) mark("directoryLease.pageRefetched");
+    const next = this.#pages[at + 1];
+    if (next !== undefined) page.endAt(next.startAfter);
+    this.memoryBytes += page.memoryBytes - (old?.memoryBytes ?? 0);
     this.#extend(page);
-  }
-
-  /** A page in use is fetched again, and serves meanwhile. */
-  isAged({ sentMs }: LeasedPage, nowMs: number): boolean {
-    return nowMs >= sentMs + AGE_MS_MAX && nowMs < this.watch.endMs;
-  }
-
-  replace(old: LeasedPage, page: LeasedPage): void {
-    mark("directoryLease.pageRefetched");
-    this.#pages[this.#countBefore(old.startAfter)] = page;
-    this.memoryBytes += page.memoryBytes - old.memoryBytes;
   }
 
   get first(): LeasedPage {
@@ -69,7 +56,7 @@ export class DirectoryLease {
   #extend({ sentMs, watch: { endMs }, watchedUntilMs, childCount }: LeasedPage): void {
     this.watch = { ...this.watch, endMs };
     this.watchedUntilMs = watchedUntilMs;
-    this.#durationMs = endMs - sentMs;
+    this.#durationMs = Math.max(this.#durationMs, endMs - sentMs);
     this.policy.childCount = childCount;
   }
 
@@ -84,9 +71,15 @@ export class DirectoryLease {
 
   /** The page whose range includes a name. */
   pageOf(name: string): LeasedPage | undefined {
-    const { nextAfter } = this;
-    if (nextAfter !== null && isBefore(nextAfter, name)) return undefined;
-    return this.#pages[this.#countBefore(name) - 1];
+    const page = this.#pages[this.#countBefore(name) - 1];
+    return page?.nextAfter && isBefore(page.nextAfter, name) ? undefined : page;
+  }
+
+  /** Where the page or the gap with a name begins. */
+  startOf(name: string): string {
+    return (
+      this.pageOf(name)?.startAfter ?? this.#pages[this.#countBefore(name) - 1]?.nextAfter ?? ""
+    );
   }
 
   #countBefore(name: string): number {

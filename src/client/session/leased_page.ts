@@ -74,15 +74,15 @@ export class LeasedPage {
   readonly childCount: number;
   readonly startAfter: string;
   /** Null on the last page. */
-  readonly nextAfter: string | null;
-  readonly names: readonly string[];
+  nextAfter: string | null;
+  names: readonly string[];
   readonly sentMs: number;
   /** Ends with the lease. */
   readonly watch: Watch;
   /** The leader watches the directory for longer, and the lease can be extended meanwhile. */
   readonly watchedUntilMs: number;
   readonly plan: PrefetchPlan;
-  readonly #rows: Buffer;
+  #rows: Buffer;
   readonly #offsets: Uint32Array;
   readonly #templates = new Map<number, FileStatus>();
 
@@ -109,6 +109,14 @@ export class LeasedPage {
     for (const [at, { length }] of rows.entries())
       this.#offsets[at + 1] = (this.#offsets[at] ?? 0) + length;
     this.plan = new PrefetchPlan(this);
+  }
+
+  /** Leaves the names after this one to the next page. */
+  endAt(last: string): void {
+    if (this.nextAfter !== null && !isBefore(last, this.nextAfter)) return;
+    this.nextAfter = last;
+    this.names = this.names.filter((name) => !isBefore(last, name));
+    this.#rows = Buffer.from(this.#rows.subarray(0, this.#offsets[this.length]));
   }
 
   get length(): number {

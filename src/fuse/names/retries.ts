@@ -6,6 +6,7 @@
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
+import { FuseError } from "../kernel/errno.ts";
 import type { FuseRequest, Operation } from "../kernel/request.ts";
 import {
   type FailedCall,
@@ -14,8 +15,10 @@ import {
   type Recorder,
   type SavedRetry,
 } from "../recovery/rows.ts";
+import type { Actor } from "./addressing.ts";
+import type { Node } from "./nodes.ts";
 
-export const THREADS_MAX = 10_000;
+const THREADS_MAX = 10_000;
 /** A retry follows at once, so only the newest failures can concern the next process. */
 const SAVED_MAX = 64;
 
@@ -29,6 +32,8 @@ const WALKING: ReadonlySet<Operation["kind"]> = new Set([
 export class Retries {
   readonly #byThread = new BoundedMap<number, FailedCall>(THREADS_MAX);
   readonly #newest = new BoundedMap<number, FailedCall>(SAVED_MAX);
+  /** Threads whose first attempt has found a directory under a new name. */
+  readonly #hasFoundMoved = new BoundedMap<number, true>(THREADS_MAX);
   readonly #recorder: Recorder;
 
   constructor(recorder = NO_RECORDER) {
@@ -53,6 +58,22 @@ export class Retries {
     return this.#byThread.get(pid) !== undefined;
   }
 
+  noteMoved({ pid, mayBeRetry }: Actor): void {
+    if (!mayBeRetry) this.#hasFoundMoved.set(pid, true);
+  }
+
+  /**
+   * For a system call with two paths. The walk of the second one may find a directory of the first
+   * one under a new name, after which its guard would pass.
+   * @throws FuseError ESTALE, so that the kernel walks both again
+   */
+  confirmAncestors({ pid }: Actor, directory: Node | null): void {
+    if (this.#hasFoundMoved.get(pid) === undefined) return;
+    this.#hasFoundMoved.delete(pid);
+    for (let at = directory; at !== null; at = at.parent)
+      if (performance.now() < at.aliasedUntilMs) throw new FuseError("ESTALE");
+  }
+
   /**
    * @param nodeName the name of the request's node
    * @param code the error of the answer
@@ -61,6 +82,7 @@ export class Retries {
     const { kind } = operation;
     const name = operation.kind === "lookup" ? operation.name : nodeName;
     const failed = this.#byThread.get(pid);
+    if (code === "ESTALE") this.#hasFoundMoved.delete(pid);
     if (code === "ESTALE" && failed?.isWalked !== false)
       this.#set(pid, { kind, name, isWalked: false });
     else if (failed === undefined) return;

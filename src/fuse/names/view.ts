@@ -12,8 +12,7 @@ import type { StatusOptions } from "../../client/options.ts";
 import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { Watch } from "../../client/session/session.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { mark } from "../../common/marks.ts";
-import { type Path, parentOf } from "../../common/path.ts";
+import type { Path } from "../../common/path.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Accounts } from "../host/accounts.ts";
 import type { Identity } from "../host/identities.ts";
@@ -23,7 +22,7 @@ import { FuseError, hasCode } from "../kernel/errno.ts";
 import { FILE_TYPE } from "../kernel/protocol.ts";
 import { type Actor, Addressing, childPath } from "./addressing.ts";
 import { type Node, type Nodes, versionOf } from "./nodes.ts";
-import { THREADS_MAX } from "./retries.ts";
+import type { Retries } from "./retries.ts";
 
 export const READ = 4;
 export const WRITE = 2;
@@ -73,14 +72,13 @@ function isKeptByLease({ status, watch }: Known): boolean {
 export class View {
   readonly cluster: Cluster;
   readonly nodes: Nodes;
+  readonly retries: Retries;
   readonly accounts: Accounts;
   readonly address: Addressing;
   readonly #validMs: number;
+  /** What the kernel was shown. Only `#leases` proves a status current. */
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
-  readonly #leases: DirectoryCache<Identity>;
-  readonly #revalidations = new Map<string, Promise<Known>>();
-  /** Threads whose first attempt of a system call has found a directory under a new name. */
-  readonly #hasFoundMoved = new BoundedMap<number, true>(THREADS_MAX);
+  readonly #leases: DirectoryCache<Identity, Known>;
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
@@ -90,6 +88,7 @@ export class View {
   constructor(
     cluster: Cluster,
     nodes: Nodes,
+    retries: Retries,
     accounts: Accounts,
     kernel: KernelCache,
     { validMs, isConfined = false }: { readonly validMs: number; readonly isConfined?: boolean },
@@ -97,6 +96,7 @@ export class View {
     this.#kernel = kernel;
     this.cluster = cluster;
     this.nodes = nodes;
+    this.retries = retries;
     this.accounts = accounts;
     this.address = new Addressing(cluster, nodes, isConfined);
     this.#leases = new DirectoryCache(cluster);
@@ -127,14 +127,7 @@ export class View {
     const last = this.#known.get(node);
     // Among so many nodes it would be evicted before its next use.
     if (last === undefined && this.nodes.count > STATUSES_MAX && isKeptByLease(known)) return known;
-    // As long as an earlier watch is not recalled, a later status is current, too.
-    const inherits =
-      known.watch === undefined &&
-      last?.status.path === known.status.path &&
-      last.status.id === known.status.id &&
-      last.askedAt > node.changedAt &&
-      last.identity.key === known.identity.key;
-    this.#known.set(node, inherits ? Object.assign({}, known, { watch: last?.watch }) : known);
+    this.#known.set(node, known);
     return known;
   }
 
@@ -151,63 +144,46 @@ export class View {
     return asked.askedAt < this.#acquiredAt ? 0 : this.remainingMs(node, asked);
   }
 
-  async #fetch(
+  /** @param sharedId see `DirectoryCache.lookUp` */
+  #fetch(
     identity: Identity,
     files: FileSystem,
     path: Path,
-    options: StatusOptions,
-  ): Promise<Known> {
-    const { accessBits } = options;
+    given: StatusOptions,
+    sharedId?: bigint,
+  ) {
+    const { accessBits = 0 } = given;
+    const ask = async (watch?: Watch): Promise<Known> => {
+      const asked = this.asking(identity);
+      const status = await files.getStatus(path, { watch, ...given });
+      return { status, watch, accessBits, ...asked };
+    };
     // A writer would only wait for the recall of its own watch.
-    const isWatched = this.#validMs > 0 && ((accessBits ?? 0) & WRITE) === 0;
-    const watch = isWatched
-      ? (await this.cluster.session()).watch(this.#validMs + WATCH_EXTRA_MS)
-      : undefined;
-    const asked = this.asking(identity);
-    const status = await files.getStatus(path, { watch, ...options });
-    // The lease of a million files takes a minute to arrive. Until then, the watch stands for it.
-    const isPlain = status.type === "file" && status.isCompleted && status.linkCount === 1;
-    if (isWatched && isPlain && this.#leases.isDataset(identity, parentOf(path))) {
-      mark("mount.datasetWithoutLease");
-      Object.assign(status, { isLeased: true });
-    }
-    return { status, watch, accessBits, ...asked };
+    if (this.#validMs === 0 || (accessBits & WRITE) !== 0) return ask();
+    const watchMs = this.#validMs + WATCH_EXTRA_MS;
+    const watched = async () => ask((await this.cluster.session()).watch(watchMs));
+    return this.#leases.lookUp(identity, path, watched, sharedId);
   }
 
   /** Missing names are not cached, so that a file is found as soon as another host has made it. */
   lookup(actor: Actor, parent: Node, name: string): Promise<Known> {
-    const ask = () =>
-      this.address.byName(actor, [parent], (files) =>
-        this.#fetch(actor.identity, files, childPath(parent.path, name), {}),
-      );
+    // When a directory's name expires, all programs below it look it up at once.
     const node = parent.children.get(name);
-    const mayShare = node?.type === "directory" && this.#validMs > 0 && !actor.isRetry;
-    return mayShare ? this.#revalidate(actor, node, ask) : ask();
-  }
-
-  /**
-   * When a directory's name expires, all programs below it look it up at once. They share the first
-   * one's answer if its watch proves that the name has not changed since.
-   */
-  async #revalidate({ identity }: Actor, node: Node, ask: () => Promise<Known>): Promise<Known> {
-    const key = `${identity.key}\0${node.id}\0${node.path}`;
-    const running = this.#revalidations.get(key);
-    if (running === undefined) {
-      const own = ask().finally(() => this.#revalidations.delete(key));
-      this.#revalidations.set(key, own);
-      return own;
-    }
-    const shared = await running.catch(() => null);
-    if (shared?.watch === undefined || shared.status.nodeId !== node.nodeId) return ask();
-    mark("mount.sharedLookup");
-    const session = await this.cluster.session();
-    return (await session.isCurrent(shared.status.path, shared.watch)) ? shared : ask();
+    const sharedId = node?.type === "directory" && !actor.isRetry ? node.nodeId : undefined;
+    return this.address.byName(actor, [parent], (files) =>
+      this.#fetch(actor.identity, files, childPath(parent.path, name), {}, sharedId),
+    );
   }
 
   /** The cached status, if it is current and shows that the caller has these rights. */
   async current(actor: Actor, node: Node, bits: number): Promise<FileStatus | null> {
     const leased = (bits & ~READ) === 0 ? await this.#leasedNode(actor, node) : null;
-    return leased?.status ?? this.#watched(actor, node, bits);
+    if (leased !== null) return leased.status;
+    const known = await this.#leases.lookedUp(actor.identity, node.path);
+    if (known?.status.nodeId !== node.nodeId || this.#isAliased(node)) return null;
+    const { status, identity, accessBits = 0 } = known;
+    const isAllowed = (accessBits & bits) === bits || isAllowedByMode(status, identity.user, bits);
+    return isAllowed ? status : null;
   }
 
   async #leasedNode(actor: Actor, node: Node): Promise<Known | null> {
@@ -243,39 +219,9 @@ export class View {
     return parent === null ? [] : this.#leases.noteRead(identity, parent.path, name);
   }
 
-  async #watched({ identity }: Actor, node: Node, bits: number): Promise<FileStatus | null> {
-    const known = this.#known.get(node);
-    if (known?.watch === undefined || known.identity.key !== identity.key) return null;
-    const { status, watch, accessBits = 0 } = known;
-    const isAllowed = (accessBits & bits) === bits || isAllowedByMode(status, identity.user, bits);
-    // The content of a hard link belongs to an inode that may not be watched.
-    if (!isAllowed || status.linkCount > 1 || status.path !== node.path || this.#isAliased(node))
-      return null;
-    return (await (await this.cluster.session()).isCurrent(status.path, watch)) ? status : null;
-  }
-
   /** The kernel keeps one name of a directory, and any number of a file. */
   #isAliased(node: Node): boolean {
     return node.type !== "directory" && performance.now() < node.aliasedUntilMs;
-  }
-
-  /** Precedes `nodeAt`. The kernel repeats a call only once, and then uses no cached name. */
-  noteLookup({ pid, mayBeRetry }: Actor, status: FileStatus | null): void {
-    const node = status?.isDirectory === true ? this.nodes.find(status) : undefined;
-    if (mayBeRetry) this.#hasFoundMoved.delete(pid);
-    else if (node !== undefined && node.path !== status?.path) this.#hasFoundMoved.set(pid, true);
-  }
-
-  /**
-   * For a system call with two paths. The walk of the second one may find a directory of the first
-   * one under a new name, after which its guard would pass.
-   * @throws FuseError ESTALE, so that the kernel walks both again
-   */
-  confirmAncestors({ pid }: Actor, directory: Node | null): void {
-    if (this.#hasFoundMoved.get(pid) === undefined) return;
-    this.#hasFoundMoved.delete(pid);
-    for (let at = directory; at !== null; at = at.parent)
-      if (performance.now() < at.aliasedUntilMs) throw new FuseError("ESTALE");
   }
 
   /**
