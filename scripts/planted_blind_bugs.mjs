@@ -228,7 +228,8 @@ export const BLIND_BUGS = [
     area: "freshness",
     file: "src/client/session/directory_lease.ts",
     find: "this.#extend(answer);",
-    replace: "this.watch = answer.watch;\n    this.#extend(answer);",
+    replace:
+      "for (const one of [this, ...this.#pages]) one.watch = answer.watch;\n    this.#extend(answer);",
     effect:
       "A lease that was recalled while idle is revived by its renewal, and shows files that others have replaced or deleted.",
   },
@@ -253,8 +254,8 @@ export const BLIND_BUGS = [
     name: "grantIgnoresNearestAncestor",
     area: "permissions",
     file: "src/master/leader/sessions/read_grants.ts",
-    find: "chain.slice(0, -1)",
-    replace: "chain.slice(0, -2)",
+    find: "of chain)",
+    replace: "of chain.toSpliced(-2, 1))",
     effect:
       "After a chmod closes the parent of a leased directory, a reader with a grant goes on reading for more than 10 s.",
   },

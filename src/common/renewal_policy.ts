@@ -6,6 +6,8 @@
 
 /** Each name in use pays for so many keys of a listing. */
 export const KEYS_PER_LOOKUP = 200;
+/** A leased page costs the leader about as much as so many lookups or recalls. */
+export const CALLS_PER_PAGE = 64;
 /** A listing takes two requests. */
 const NAMES_MIN = 3;
 /** A lookup is faster than the listing of more children. */

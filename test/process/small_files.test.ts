@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { FileStatus } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { DirectoryCache } from "../../src/client/session/directory_cache.ts";
+import { parsePath } from "../../src/common/path.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const COUNT = 200;
@@ -97,4 +99,30 @@ test("fs load caches all files of a directory but those that its user may not re
   assert.match(stderr, /^\/load\/33: Permission denied/);
   for await (const { name, inAlluxioPercentage } of admin.listStatus("/load"))
     assert.equal(inAlluxioPercentage, name === "33" ? 0 : 100, name);
+});
+
+test("beside a producer in a directory of 10,000, a reader makes one call for 20 files", async (t) => {
+  const [path, user, readCount] = [parsePath("/growing"), { key: "ann" }, 1000];
+  store(path, 10_000);
+  for await (const _ of admin.listStatus(path));
+  const session = await ann.sessions.open();
+  await session.renew();
+  const cache = new DirectoryCache({ session: () => session, as: (_, call) => call(ann) });
+  for (let after: string | null = ""; after !== null; )
+    after = ((await cache.list(user, path, after)) ?? assert.fail()).nextAfter;
+  let calls = 0;
+  // Ten new files a second, for a reader of 500 files a second.
+  for (let n = 0; n < readCount; n += 50) {
+    await admin.writeFile(`${path}/${n}.new`, "new", { writeType: "CACHE_THROUGH" });
+    await admin.rename(`${path}/${n}.new`, `${path}/${n}.done`);
+    const before = await callCount();
+    for (let at = n; at < n + 50; at++) {
+      const name = String((at * 193) % 10_000);
+      const leased = await cache.find(user, path, name);
+      await read(leased?.status ?? (await ann.getStatus(`${path}/${name}`)));
+    }
+    calls += (await callCount()) - before;
+  }
+  t.diagnostic(`${calls} calls`);
+  assert.ok(calls <= readCount / 20, `${calls} calls`);
 });

@@ -12,7 +12,8 @@ import { ignoring } from "../../common/errors.ts";
 import { RENEWALS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
-import { AWAITED_CHILDREN_MAX } from "../../common/renewal_policy.ts";
+import { LISTING, pagesOf } from "../../common/recalled_paths.ts";
+import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../common/renewal_policy.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryLease } from "./directory_lease.ts";
@@ -22,11 +23,9 @@ import type { Purpose } from "./sessions.ts";
 
 const MISSED_NAMES_MIN = 6;
 const NEXT_PAGE_MISSES = 16;
-/** A page costs the leader about as much as so many lookups. */
-const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
 /** Useless pages then add a twentieth to the cost of the lookups. */
-const THRESHOLD_MAX = 20 * HITS_PER_PAGE;
+const THRESHOLD_MAX = 20 * CALLS_PER_PAGE;
 /** Block locations change without a recall, so a page in use is fetched again after this time. */
 const AGE_MS_MAX = 900_000;
 /** Bounds the listings that one renewal waits for. */
@@ -96,13 +95,18 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const { lease } = directory;
     const page = lease?.pageOf(name);
     if (lease === null || page === undefined) return null;
-    if (!(await this.#isCurrent(directory, lease))) return null;
     const position = page.positionOf(name);
     const status = position < 0 ? null : page.at(position);
-    if (status?.isLeased !== true) return null;
-    mark("directoryLease.hit");
-    lease.hitCount += 1;
-    return { parentNodeId: page.nodeId, status };
+    if (status?.isLeased === true && (await this.#isCurrent(directory, lease, page, name))) {
+      mark("directoryLease.hit");
+      lease.hitCount += 1;
+      return { parentNodeId: page.nodeId, status };
+    }
+    // A newer copy of the page may cover the name.
+    const isUnchanged = await this.#isCurrent(directory, lease, page, LISTING);
+    const isLive = directory.lease === lease && performance.now() < lease.watch.endMs;
+    if (!isUnchanged && isLive && this.#noteMiss(user, directory, name)) this.#backOff(directory);
+    return null;
   }
 
   /** A page of a listing. Null: ask the masters for a plain one. */
@@ -111,7 +115,8 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     if (directory === null) return null;
     const { lease } = directory;
     const cached = lease?.first.isListed === true ? lease.pageAfter(startAfter) : undefined;
-    if (lease && cached && (await this.#isCurrent(directory, lease))) return cached;
+    if (lease && cached && (await this.#isCurrent(directory, lease, cached, LISTING)))
+      return cached;
     const page = await this.#request(user, path, startAfter, "LISTING");
     if (page?.startAfter === "") this.#release(directory);
     if (page !== null) this.#keep(directory, page);
@@ -154,7 +159,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   /** Whether a name is worth a page, which has not arrived or is refused. */
   #lacksPage(user: User, path: Path): boolean {
     const { lease, missCount = 0 } = this.#directories.get(keyOf(user, parentOf(path))) ?? {};
-    return lease ? lease.pageOf(nameOf(path)) === undefined : missCount >= HITS_PER_PAGE;
+    return missCount >= CALLS_PER_PAGE || Boolean(lease && !lease.pageOf(nameOf(path)));
   }
 
   /** Notes that a child is read. @returns the others whose prefetch that has earned */
@@ -184,12 +189,13 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     return directory;
   }
 
-  /** An expired lease stays for its renewal; a recalled one is dropped. */
-  async #isCurrent(directory: Directory, lease: DirectoryLease): Promise<boolean> {
+  /** An expired lease stays for its renewal; one whose pages are all recalled is dropped. */
+  async #isCurrent(directory: Directory, lease: DirectoryLease, page: LeasedPage, name: string) {
     if (performance.now() >= lease.watch.endMs) return false;
     const session = await this.#source.session();
-    if (await session.isCurrent(childOf(directory.path, "."), lease.watch)) return true;
-    const isLost = !session.isWatching(childOf(directory.path, "."), lease.watch);
+    const pages = pagesOf(directory.path);
+    if (await session.isCurrent(childOf(pages, name), lease.watchOf(page))) return true;
+    const isLost = !session.isWatching(pages, lease.watch);
     if (isLost && directory.lease === lease) this.#drop(directory);
     return false;
   }
@@ -207,24 +213,25 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     if (directory.isInBatch) return null;
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
-    return isLacking && lease.first.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
+    return isLacking && lease.policy.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
   }
 
-  /** Fetches the page of a name once misses have paid for it. After a failure, they pay again. */
-  #noteMiss(user: User, directory: Directory, name: string): void {
+  /** Fetches the page of a name once misses have paid for it. @returns whether it does so now */
+  #noteMiss(user: User, directory: Directory, name: string): boolean {
     const { lease, missedNames, threshold } = directory;
     const hasPage = lease?.pageOf(name) !== undefined;
     if (missedNames.size < MISSED_NAMES_MIN) missedNames.add(name);
     const isDue = ++directory.missCount >= (lease && !hasPage ? NEXT_PAGE_MISSES : threshold);
     const isSpread = missedNames.size === MISSED_NAMES_MIN;
-    const isPaid = hasPage ? isDue : (isDue && isSpread) || directory.creditHits >= HITS_PER_PAGE;
-    if (!isPaid || directory.fetching !== null || (this.#isFull && !hasPage)) return;
+    const isPaid = hasPage ? isDue : (isDue && isSpread) || directory.creditHits >= CALLS_PER_PAGE;
+    if (!isPaid || directory.fetching !== null || (this.#isFull && !hasPage)) return false;
     mark("directoryLease.paidByLookups");
     directory.missCount = 0;
     missedNames.clear();
-    directory.creditHits -= HITS_PER_PAGE;
+    directory.creditHits -= CALLS_PER_PAGE;
     const answer = this.#request(user, directory.path, lease?.startOf(name) ?? "", "LOOKUPS");
     this.#expect(directory, answer, (page) => this.#keep(directory, page));
+    return true;
   }
 
   #renew(user: User, used: Directory, lease: DirectoryLease): void {
@@ -237,6 +244,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     );
     for (const [position, directory] of batch.entries()) {
       this.#renewable.delete(directory);
+      directory.threshold = MISSED_NAMES_MIN;
       directory.isInBatch = batch.length > 1;
       const answer = answers.then((pages) => pages[position] ?? null, ignoring());
       this.#expect(directory, answer, (page) => directory.lease?.renew(page, performance.now()));
@@ -244,17 +252,17 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   }
 
   /** A batch is of one mount, so that a slow store delays no lease of another. */
-  #dueWith(used: Directory, { first }: DirectoryLease): Directory[] {
+  #dueWith(used: Directory, { first, policy }: DirectoryLease): Directory[] {
     const nowMs = performance.now();
     const batch = [used];
-    let room = RENEWED_CHILDREN_MAX - first.childCount;
+    let room = RENEWED_CHILDREN_MAX - policy.childCount;
     for (const other of this.#renewable) {
       const { lease, fetching, userKey } = other;
       if (other === used || fetching !== null || userKey !== used.userKey) continue;
       if (!lease?.isDue(nowMs) || lease.first.mountId !== first.mountId) continue;
-      if (nowMs >= lease.watch.endMs || lease.first.childCount > room) continue;
+      if (nowMs >= lease.watch.endMs || lease.policy.childCount > room) continue;
       mark("directoryLease.renewedInBatch");
-      room -= lease.first.childCount;
+      room -= lease.policy.childCount;
       if (batch.push(other) === RENEWALS_MAX) break;
     }
     return batch;
@@ -287,7 +295,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   async #request(user: User, path: Path, startAfter: string, purpose: Purpose) {
     const watch = await this.#watch();
     return this.#source.as(user, ({ sessions }) =>
-      sessions.leasePage(path, startAfter, watch, purpose),
+      sessions.leasePage(path, startAfter, watch, purpose, { recallsNames: true }),
     );
   }
 
@@ -313,7 +321,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   #drop(directory: Directory): void {
     mark("directoryLease.dropped");
     directory.creditHits = directory.lease?.hitCount ?? 0;
-    if (directory.creditHits >= HITS_PER_PAGE / 2) directory.threshold = MISSED_NAMES_MIN;
+    if (directory.creditHits >= CALLS_PER_PAGE / 2) directory.threshold = MISSED_NAMES_MIN;
     else this.#backOff(directory);
     directory.missCount = 0;
     this.#release(directory);

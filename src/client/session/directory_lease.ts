@@ -9,7 +9,7 @@ import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 
 export class DirectoryLease {
-  /** Its stamp is that of the first page, so any recall since then ends the lease. */
+  /** Its stamp is that of the first page, so a recall of all pages since then ends the lease. */
   watch: Watch;
   watchedUntilMs: number;
   memoryBytes = 0;
@@ -41,6 +41,11 @@ export class DirectoryLease {
     if (next !== undefined) page.endAt(next.startAfter);
     this.memoryBytes += page.memoryBytes - (old?.memoryBytes ?? 0);
     this.#extend(page);
+  }
+
+  /** A page lasts as long as the lease, but heeds the recalls since its own request. */
+  watchOf(page: LeasedPage): Watch {
+    return { ...this.watch, stamp: page.watch.stamp };
   }
 
   get first(): LeasedPage {

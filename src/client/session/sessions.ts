@@ -147,9 +147,17 @@ export class Sessions {
     startAfter: string,
     watch: Watch,
     purpose: Purpose = "LOOKUPS",
+    { recallsNames = false } = {},
   ): Promise<LeasedPage | null> {
     const syncIntervalMs = this.#syncIntervalMs;
-    const request = { path, startAfter, watch, syncIntervalMs, purpose: LeasePurpose[purpose] };
+    const request = {
+      path,
+      startAfter,
+      watch,
+      syncIntervalMs,
+      recallsNames,
+      purpose: LeasePurpose[purpose],
+    };
     const sentMs = performance.now();
     const answer = await this.#port.unary(LeaseDirectory, request, null).catch(nullIfRefused);
     return answer?.rights === undefined ? null : new LeasedPage(request, answer, sentMs);

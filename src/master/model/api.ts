@@ -348,6 +348,8 @@ export type ListPage = {
 export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly startAfter: string;
   readonly purpose: "lookups" | "listing" | "renewal";
+  /** False for a client that only understands the recall of all pages. */
+  readonly recallsNames: boolean;
 };
 
 type OwnField =

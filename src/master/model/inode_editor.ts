@@ -85,6 +85,8 @@ export type StoreChange =
 export class Changes {
   /** Null for deleted ones. */
   readonly inodes = new Map<InodeId, Inode | null>();
+  /** Inodes that have lost their names, as they were before. */
+  readonly unlinked: Inode[] = [];
   /** Directories that the cluster has created, as opposed to loaded. */
   readonly newDirectories: InodeId[] = [];
   readonly removedBlocks: BlockId[] = [];
@@ -265,6 +267,7 @@ export class NamespaceEditor {
    */
   unlink(inode: Inode, timeMs: number | null): void {
     this.transaction.remove(dentryKey(inode.parentId, inode.name));
+    this.changes.unlinked.push(inode);
     this.#countChild(inode.parentId, -1, timeMs);
     if (leadsToPrimary(this.view, inode)) removeFromIndex(this, inode);
     if (timeMs !== null && isStored(inode)) this.noteStoreChange("changed", inode);
@@ -324,6 +327,7 @@ export class NamespaceEditor {
     const next: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
     const file = this.view.rules() >= 12 ? succeeding(withoutLinks(complete), next) : next;
     this.removeInode(withoutLinks(before));
+    this.changes.unlinked.push(before);
     indexNode(this.transaction, file);
     this.transaction.put(dentryKey(file.parentId, file.name), dentryValue(id));
     this.transaction.put(idKey(TABLE.moved, before.id), dentryValue(id));

@@ -81,7 +81,11 @@ export type ListingParts = {
  * The inode that now has the name of an entry that was read earlier; another one may have replaced
  * it.
  */
-function childNow(view: NamespaceView, parentId: InodeId, { id, name }: ChildEntry): Inode | null {
+export function childNow(
+  view: NamespaceView,
+  parentId: InodeId,
+  { id, name }: ChildEntry,
+): Inode | null {
   const inode = view.inodeInPassing(id);
   if (inode?.parentId === parentId && inode.name === name) return inode;
   return view.child(parentId, name);

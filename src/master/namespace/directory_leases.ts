@@ -4,15 +4,16 @@
  * @module
  */
 import { childOf, type Path } from "../../common/path.ts";
+import { CALLS_PER_PAGE } from "../../common/renewal_policy.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, DirectoryLease, LeaseOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
-import type { Listed } from "../model/listing.ts";
+import { childNow, type Listed } from "../model/listing.ts";
 import { nodeIdOf } from "../model/node_index.ts";
 import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
-import { grantsOf, leasedChildren } from "./leased_children.ts";
+import { coveredOf, grantsOf, leasedChildren } from "./leased_children.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 const PAGE_CHILDREN = 1000;
@@ -22,7 +23,7 @@ const LEASE_MS = 60_000;
 const REFUSED: DirectoryLease = { children: [], durationMs: 0 };
 
 type Parts = NamespaceParts & {
-  readonly sessions: Pick<Sessions, "watch" | "grantSigner" | "whenVisible">;
+  readonly sessions: Pick<Sessions, "watch" | "cover" | "grantSigner" | "whenVisible">;
   readonly leasesDirectories: boolean;
   readonly signsGrants: boolean;
 };
@@ -56,25 +57,32 @@ export class DirectoryLeases {
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
     const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
     const sign = this.#parts.signsGrants ? sessions.grantSigner(call.principal, chain) : null;
-    sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, true);
+    sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, options);
     const { entries, isTruncated, directoryId } = await this.#page(call, path, inode, options);
     if (directoryId !== inode.id) return REFUSED;
-    const children = leasedChildren(this.#parts, call, withinBlockLimit(entries));
+    // The watch covers these children only from now on, so they are read in this turn.
+    const current = entries.flatMap((entry) => {
+      const child = childNow(state.view, inode.id, entry);
+      return child === null ? [] : { inode: child, path: childOf(path, entry.name) };
+    });
+    const shown = withinBlockLimit(current);
+    const children = leasedChildren(this.#parts, call, shown);
+    const grants = sign === null ? undefined : grantsOf(children, sign);
+    const recalledMax = Math.floor(inode.childCount / PAGE_CHILDREN) * CALLS_PER_PAGE;
+    sessions.cover(options.watch.sessionId, inode.id, coveredOf(shown, children), recalledMax);
+    const last = isTruncated ? entries.at(-1) : undefined;
     // The caller must hear of what the sync has found before it extends its lease.
     await sessions.whenVisible(path);
     return {
       children,
-      grants: sign === null ? undefined : grantsOf(children, sign),
+      grants,
       durationMs,
       nodeId: nodeIdOf(inode),
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,
       childCount: inode.childCount,
       mountId: state.view.mounts().resolve(path).mount.mountId,
-      nextAfter:
-        isTruncated || children.length < entries.length
-          ? entries[children.length - 1]?.inode.name
-          : undefined,
+      nextAfter: (shown.length < current.length ? shown.at(-1)?.inode : last)?.name,
     };
   }
 
@@ -98,16 +106,21 @@ export class DirectoryLeases {
     if (renewed !== null) await loader.listAhead(renewed, freshnessFor(call), LEASE_MS);
   }
 
-  #page(call: Call, path: Path, directory: DirectoryInode, { purpose, startAfter }: LeaseOptions) {
+  async #page(
+    call: Call,
+    path: Path,
+    directory: DirectoryInode,
+    { purpose, startAfter }: LeaseOptions,
+  ) {
     const { state, reader } = this.#parts;
     const directoryId = directory.id;
     if (purpose === "renewal") return { entries: [], isTruncated: false, directoryId };
-    if (purpose === "listing") return reader.entriesAfter(call, path, startAfter, PAGE_CHILDREN);
+    if (purpose === "listing") {
+      const page = await reader.entriesAfter(call, path, startAfter, PAGE_CHILDREN);
+      return { ...page, entries: page.entries.map(({ inode }) => inode) };
+    }
     const children = state.view.children(directoryId, startAfter || null, PAGE_CHILDREN + 1);
-    const entries = children.slice(0, PAGE_CHILDREN).map(({ id, name }) => ({
-      inode: state.view.existing(id),
-      path: childOf(path, name),
-    }));
+    const entries = children.slice(0, PAGE_CHILDREN);
     return { entries, isTruncated: children.length > entries.length, directoryId };
   }
 }

@@ -61,6 +61,13 @@ export function leasedChildren(
   });
 }
 
+/** @param children the result of `leasedChildren` for these entries */
+export function coveredOf(entries: readonly Listed[], children: readonly LeasedChild[]): Inode[] {
+  return children.flatMap((child, at) =>
+    "info" in child && !child.isCovered ? [] : (entries[at]?.inode ?? []),
+  );
+}
+
 /** Read grants for the covered files that are one block in an under store. */
 export function grantsOf(children: readonly LeasedChild[], sign: GrantSigner) {
   return children.map((child) => {

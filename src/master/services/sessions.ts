@@ -52,7 +52,8 @@ function renewAll(
       `A call renews at most ${RENEWALS_MAX} directories, not ${paths.length}`,
       "Make several calls",
     );
-  const options = { watch, startAfter: "", purpose: "renewal" } as const;
+  // It leases no page, so the watch stays of the kind that the pages have asked for.
+  const options = { watch, startAfter: "", purpose: "renewal", recallsNames: true } as const;
   const renew = async (path: string) => {
     try {
       return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
@@ -83,9 +84,10 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         return sessions.heartbeat({ openBlocks, ...beat });
       }),
       leaderUnary(ports, methods.LeaseDirectory, async (request, context) => {
-        const { path, watch, startAfter, syncIntervalMs } = request;
+        const { path, watch, startAfter, syncIntervalMs, recallsNames = false } = request;
         const call = await callOf(ports, context, { syncIntervalMs });
-        const options = { watch, startAfter, purpose: PURPOSES[request.purpose ?? 0] ?? "lookups" };
+        const purpose = PURPOSES[request.purpose ?? 0] ?? "lookups";
+        const options = { watch, startAfter, purpose, recallsNames };
         return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
       }),
       leaderUnary(ports, methods.RenewDirectories, async (request, context) => {

@@ -7,14 +7,17 @@
  * the time has ended. So no client uses a status that an acknowledged change has outdated, and a
  * dead client delays changes once, by one lease.
  *
- * One watch can cover all children of a directory. A change of any of them recalls "DIRECTORY/.".
+ * One watch covers the leased pages of a directory; see common/recalled_paths.ts for its recalls.
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import { childOf, isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import { mark } from "../../../common/marks.ts";
+import { childOf, isWithin, type Path, ROOT_PATH } from "../../../common/path.ts";
+import { LISTING, pagesOf, subjectOf } from "../../../common/recalled_paths.ts";
 import type { World } from "../../../world/ports.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
+import type { Changes } from "../../model/inode_editor.ts";
 import { Waiters } from "./waiters.ts";
 
 /** A new leader assumes that its predecessor granted no longer ones. */
@@ -24,7 +27,21 @@ const WATCHES_MAX = 200_000;
 const RECALLS_MAX = 1000;
 
 type Recall = { readonly sequence: number; readonly path: Path; readonly leaseEndMs: number };
-type Watch = { readonly paths: Path[]; endMs: number; isOfLease?: boolean };
+type Watch = {
+  readonly paths: Path[];
+  endMs: number;
+  isOfLease?: boolean;
+  rows?: Rows | undefined;
+};
+/** What a client may hold of a directory's pages. Without it, any change recalls all of them. */
+type Rows = {
+  /** No page covers a child with a greater id, which new files have. */
+  newestId: bigint;
+  /** Names that were recalled, and not leased again. */
+  readonly recalled: Set<string>;
+  recalledMax: number;
+};
+export type PageWatch = { readonly recallsNames: boolean };
 
 /** The key of the watch on a directory's children. No inode has a negative id. */
 const childrenOf = (id: InodeId) => ~id as InodeId;
@@ -55,7 +72,7 @@ export function isSameWay(before: Inode, after: Inode | null): boolean {
 }
 
 function concerns(recall: Recall, path: Path): boolean {
-  const top = nameOf(recall.path) === "." ? parentOf(recall.path) : recall.path;
+  const top = subjectOf(recall.path);
   return isWithin(top, path) || isWithin(path, top);
 }
 
@@ -97,14 +114,9 @@ export class CacheLeases {
   /**
    * To be called in the turn in which the inodes were read.
    * @param chain from the root to the cached inode
-   * @param hasChildren whether the children of that inode are cached, too
+   * @param pages set if pages of that directory are read next; `cover` must follow
    */
-  watch(
-    cache: ClientCache,
-    chain: readonly Inode[],
-    durationMs: number,
-    hasChildren = false,
-  ): void {
+  watch(cache: ClientCache, chain: readonly Inode[], durationMs: number, pages?: PageWatch): void {
     if (cache.watches.size >= WATCHES_MAX) this.reset(cache);
     const endMs = this.#clock.monotonicMs() + durationMs;
     const add = (id: InodeId, inode: Inode, path: Path) => {
@@ -114,16 +126,36 @@ export class CacheLeases {
       const watch = cache.watches.get(id) ?? { paths: [], endMs };
       if (!watch.paths.includes(path)) watch.paths.push(path);
       watch.endMs = Math.max(watch.endMs, endMs);
-      watch.isOfLease ||= hasChildren;
+      watch.isOfLease ||= pages !== undefined;
       cache.watches.delete(id);
       cache.watches.set(id, watch);
+      return watch;
     };
     let path = ROOT_PATH;
     for (const inode of chain) {
       if (inode !== chain[0]) path = childOf(path, inode.name);
       add(inode.id, inode, path);
-      if (hasChildren && inode === chain.at(-1))
-        add(childrenOf(inode.id), inode, childOf(path, "."));
+    }
+    const directory = chain.at(-1);
+    if (pages === undefined || directory === undefined) return;
+    const isNew = !cache.watches.has(childrenOf(directory.id));
+    const watch = add(childrenOf(directory.id), directory, pagesOf(path));
+    if (!pages.recallsNames) watch.rows = undefined;
+    else if (isNew) watch.rows = { newestId: -1n, recalled: new Set(), recalledMax: 0 };
+    watch.rows?.recalled.delete(LISTING);
+  }
+
+  /**
+   * Notes the children that a page covers, in the turn in which they were read.
+   * @param recalledMax the number of recalled names beyond which new pages cost less
+   */
+  cover(cache: ClientCache, id: InodeId, children: readonly Inode[], recalledMax: number): void {
+    const rows = cache.watches.get(childrenOf(id))?.rows;
+    if (rows === undefined) return;
+    rows.recalledMax = Math.min(RECALLS_MAX, recalledMax);
+    for (const child of children) {
+      rows.recalled.delete(child.name);
+      if (child.id > rows.newestId) rows.newestId = child.id;
     }
   }
 
@@ -144,16 +176,14 @@ export class CacheLeases {
     if (by.size === 0) this.#watched.delete(id);
   }
 
-  /** @param inodes of one commit; null for deleted ones */
-  changed(inodes: ReadonlyMap<InodeId, Inode | null>): void {
+  changed({ inodes, unlinked }: Changes): void {
     if (inodes.size > 0) this.#changedMs = this.#clock.monotonicMs();
     if (this.#watched.size === 0) return;
+    for (const child of unlinked) this.#outdateRow(child.parentId, child);
     for (const [id, inode] of inodes) {
       this.#outdate(id, inode);
-      // A directory's own inode changes when it loses a child.
-      this.#outdate(childrenOf(id), null);
-      if (inode !== null && inode.parentId !== NO_PARENT)
-        this.#outdate(childrenOf(inode.parentId), null);
+      this.#outdateRow(id, null);
+      if (inode !== null && inode.parentId !== NO_PARENT) this.#outdateRow(inode.parentId, inode);
       // Hard links show the status of their primary.
       for (const other of inode?.extras?.otherNames ?? []) this.#outdate(other, inode);
     }
@@ -162,12 +192,42 @@ export class CacheLeases {
   #outdate(id: InodeId, inode: Inode | null): void {
     const watched = this.#watched.get(id);
     if (watched === undefined || isSameWay(watched.inode, inode)) return;
-    for (const cache of watched.by) {
-      invariant(cache.watches.has(id), "the index of watches has no ended one");
-      for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
-      this.#unwatch(cache, id);
-      if (cache.recalls.length > RECALLS_MAX) this.reset(cache);
+    for (const cache of watched.by) this.#endWatch(cache, id);
+  }
+
+  /** Recalls all pages of a directory. */
+  outdatePages(id: InodeId): void {
+    this.#outdate(childrenOf(id), null);
+  }
+
+  /** @param child null for a change of the directory itself, which only outdates its listing */
+  #outdateRow(id: InodeId, child: Inode | null): void {
+    for (const cache of this.#watched.get(childrenOf(id))?.by ?? [])
+      if (!this.#recallRow(cache, id, child)) this.#endWatch(cache, childrenOf(id));
+  }
+
+  /** @returns false when all pages must be recalled instead */
+  #recallRow(cache: ClientCache, id: InodeId, child: Inode | null): boolean {
+    const { rows, paths = [] } = cache.watches.get(childrenOf(id)) ?? {};
+    if (rows === undefined) return false;
+    const isCovered = child !== null && child.id <= rows.newestId;
+    for (const name of isCovered ? [child.name, LISTING] : [LISTING]) {
+      if (rows.recalled.has(name)) continue;
+      // A burst in one directory must not cost the client its whole cache.
+      if (cache.recalls.length >= RECALLS_MAX / 2) return false;
+      if (name !== LISTING && rows.recalled.size >= rows.recalledMax) return false;
+      if (name !== LISTING) mark("directoryLease.nameRecalled");
+      rows.recalled.add(name);
+      for (const path of paths) this.#recall(cache, childOf(path, name));
     }
+    return true;
+  }
+
+  #endWatch(cache: ClientCache, id: InodeId): void {
+    invariant(cache.watches.has(id), "the index of watches has no ended one");
+    for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
+    this.#unwatch(cache, id);
+    if (cache.recalls.length > RECALLS_MAX) this.reset(cache);
   }
 
   #recall(cache: ClientCache, path: Path): void {

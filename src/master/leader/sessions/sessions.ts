@@ -22,7 +22,7 @@ import { type Guard, locksOf, sessionIds, sessionOf } from "../../model/session.
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
-import { CACHE_LEASE_MS, CacheLeases, type ClientCache } from "./cache_leases.ts";
+import { CACHE_LEASE_MS, CacheLeases, type ClientCache, type PageWatch } from "./cache_leases.ts";
 import { OpenBlocks } from "./open_blocks.ts";
 import { type GrantSigner, ReadGrants } from "./read_grants.ts";
 import { Waiters } from "./waiters.ts";
@@ -69,10 +69,11 @@ export class Sessions {
     this.#parts = parts;
     this.#leases = new CacheLeases(parts.world);
     this.#lockWaiters = new Waiters(parts.world.timers);
-    parts.state.onChanges(({ inodes, removedBlocks }) => {
-      this.#grants?.changed(inodes);
-      this.#leases.changed(inodes);
-      this.#blocks.removed(removedBlocks);
+    parts.state.onChanges((changes) => {
+      // Only new pages bring new grants.
+      for (const id of this.#grants?.changed(changes) ?? []) this.#leases.outdatePages(id);
+      this.#leases.changed(changes);
+      this.#blocks.removed(changes.removedBlocks);
     });
     parts.state.onCommands((commands) => {
       if (this.#term !== null) for (const command of commands) this.#applied(command);
@@ -193,9 +194,15 @@ export class Sessions {
   }
 
   /** See `CacheLeases.watch`. An ended session gets no lease, and so needs no watch. */
-  watch(sessionId: bigint, chain: readonly Inode[], durationMs: number, hasChildren = false): void {
+  watch(sessionId: bigint, chain: readonly Inode[], durationMs: number, pages?: PageWatch): void {
     const session = this.#live.get(sessionId);
-    if (session !== undefined) this.#leases.watch(session.cache, chain, durationMs, hasChildren);
+    if (session !== undefined) this.#leases.watch(session.cache, chain, durationMs, pages);
+  }
+
+  /** See `CacheLeases.cover`. */
+  cover(sessionId: bigint, id: InodeId, children: readonly Inode[], recalledMax: number): void {
+    const session = this.#live.get(sessionId);
+    if (session !== undefined) this.#leases.cover(session.cache, id, children, recalledMax);
   }
 
   /** See `ReadGrants.signer`. */

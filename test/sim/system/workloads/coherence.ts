@@ -12,7 +12,7 @@ import { nameOf, parentOf, parsePath } from "../../../../src/common/path.ts";
 import { ABSENT, bytesOf, contentOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { CHANGES, Tree } from "./tree.ts";
-import { type Context, Remote, type Workload, withFault } from "./workload.ts";
+import { type Context, outcomeOf, Remote, type Workload, withFault } from "./workload.ts";
 
 /** Longer than the masters keep a removed block that no session reports. */
 const REMOVAL_MS = 7000;
@@ -20,6 +20,8 @@ const REMOVAL_MS = 7000;
 const ACKNOWLEDGED = { ...CHANGES, replaceInStore: 0 };
 /** Changes during which a file does not return to its first state. */
 const ONE_WAY = { ...CHANGES, persist: 0, evict: 0 };
+const PAGED = parsePath(`${ROOT}/paged`);
+const PAGED_NAMES = [..."abcdefghijkl"];
 const USER = { key: "sim" };
 
 const summaryOf = (status: FileStatus | null) =>
@@ -97,6 +99,50 @@ export function coherence(context: Context): Workload {
     await check();
   }
 
+  /** Null if the leader refuses a lease. */
+  async function listPaged(leases: DirectoryCache<typeof USER>): Promise<string[] | null> {
+    const names: string[] = [];
+    for (let after: string | null = ""; after !== null; ) {
+      const page = await leases.list(USER, PAGED, after);
+      if (page === null) return null;
+      names.push(...page.names);
+      after = page.nextAfter;
+    }
+    return names;
+  }
+
+  /** Names come and go in a directory of several pages, also while those are being leased. */
+  async function changePaged(): Promise<void> {
+    const [files, watcher] = [cluster.auditor, dice.pick(watchers)];
+    const anyPath = () => `${PAGED}/${dice.pick(PAGED_NAMES)}`;
+    const options = { writeType: "MUST_CACHE", isOverwrite: true } as const;
+    const write = () => files.writeFile(anyPath(), bytesOf(dice.version([1])), options);
+    const changes: (() => Promise<unknown>)[] = [
+      write,
+      write,
+      () => files.delete(anyPath()),
+      () => files.rename(anyPath(), anyPath()),
+      () => files.setAttribute(anyPath(), { mode: dice.pick([0o640, 0o664]) }),
+    ];
+    const list = () => watcher.run(({ leases }) => listPaged(leases));
+    await files.createDirectory(PAGED, { writeType: "THROUGH" });
+    for (let count = 0; count < 10; count++) await write();
+    for (let round = 0; round < 10; round++) {
+      if (dice.chance(0.2)) isolate();
+      const listing = round % 5 === 0 && sleep(dice.below(20)).then(list);
+      await Promise.all([outcomeOf(dice.pick(changes)()), listing]);
+      const now = new Map<string, string>();
+      for await (const status of files.listStatus(PAGED)) now.set(status.name, summaryOf(status));
+      for (const name of dice.shuffled(PAGED_NAMES)) {
+        const found = await watcher.run(({ leases }) => leases.find(USER, PAGED, name));
+        assert.ok(!found || summaryOf(found.status) === now.get(name), `${name} is outdated`);
+      }
+      const names = dice.chance(0.3) ? await list() : null;
+      if (names !== null) assert.deepEqual(names, [...now.keys()]);
+    }
+    await files.delete(PAGED, { isRecursive: true });
+  }
+
   function isolate(): undefined {
     for (const watcher of watchers) watcher.isolate(dice.pick([60, 400]));
   }
@@ -131,6 +177,7 @@ export function coherence(context: Context): Workload {
       changeWatched: [10, () => changeWatched(() => sleep(dice.skewed(0, 1500)))],
       changeIsolated: [16, () => changeWatched(isolate)],
       changeLeased: [10, () => changeLeased(tree.anyName())],
+      changePaged: [2, changePaged],
       changeAfterFault: [1, () => changeWatched(() => withFault(context, ["killLeader"]))],
       changeMounted: [12, () => changeMounted(tree.anyName())],
       outliveName: [1, outliveName],
