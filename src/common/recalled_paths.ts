@@ -14,6 +14,12 @@ export const LISTING = ".";
 
 export const pagesOf = (directory: Path): Path => childOf(directory, ".");
 
+/** The recall of all pages that includes that of a row or listing; null for other recalls. */
+export function pagesAbove(recalled: string): string | null {
+  const at = recalled.indexOf("/./");
+  return at < 0 ? null : recalled.slice(0, at + "/.".length);
+}
+
 /** The file or directory that a recall is about. */
 export const subjectOf = (recalled: Path): Path =>
   (recalled.replace(/\/\.(?=\/|$)/g, "") as Path) || ROOT_PATH;

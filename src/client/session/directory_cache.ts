@@ -104,8 +104,8 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     }
     // A newer copy of the page may cover the name.
     const isUnchanged = await this.#isCurrent(directory, lease, page, LISTING);
-    const isLive = directory.lease === lease && performance.now() < lease.watch.endMs;
-    if (!isUnchanged && isLive && this.#noteMiss(user, directory, name)) this.#backOff(directory);
+    if (!isUnchanged && this.#isLive(directory, lease) && this.#noteMiss(user, directory, name))
+      this.#backOff(directory);
     return null;
   }
 
@@ -114,11 +114,14 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const directory = this.#directoryAt(user, path);
     if (directory === null) return null;
     const { lease } = directory;
-    const cached = lease?.first.isListed === true ? lease.pageAfter(startAfter) : undefined;
-    if (lease && cached && (await this.#isCurrent(directory, lease, cached, LISTING)))
+    const cached = lease?.pageAfter(startAfter);
+    if (lease && cached?.isListed && (await this.#isCurrent(directory, lease, cached, LISTING)))
       return cached;
     const page = await this.#request(user, path, startAfter, "LISTING");
-    if (page?.startAfter === "") this.#release(directory);
+    // After a recall of only the listing, the other pages still serve lookups.
+    const isKept = page && cached?.isListed && lease?.isContinuedBy(page, performance.now());
+    if (page?.startAfter === "" && !(isKept && this.#isLive(directory, lease)))
+      this.#release(directory);
     if (page !== null) this.#keep(directory, page);
     return page;
   }
@@ -189,6 +192,10 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     return directory;
   }
 
+  #isLive(directory: Directory, lease: DirectoryLease | null): boolean {
+    return lease !== null && directory.lease === lease && performance.now() < lease.watch.endMs;
+  }
+
   /** An expired lease stays for its renewal; one whose pages are all recalled is dropped. */
   async #isCurrent(directory: Directory, lease: DirectoryLease, page: LeasedPage, name: string) {
     if (performance.now() >= lease.watch.endMs) return false;
@@ -206,13 +213,15 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const nowMs = performance.now();
     const page = lease?.pageOf(name);
     const isMiss = page === undefined;
+    const isExpired = lease !== null && nowMs >= lease.watch.endMs;
     lease?.policy.noteUse(name);
     if (lease?.policy.isPaid === true) this.#renewable.add(directory);
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
-    else if (isMiss || nowMs >= page.sentMs + AGE_MS_MAX) this.#noteMiss(user, directory, name);
+    else if (isMiss || (!isExpired && nowMs >= page.sentMs + AGE_MS_MAX))
+      this.#noteMiss(user, directory, name);
     if (directory.isInBatch) return null;
     if (lease === null) return directory.fetching;
-    const isLacking = isMiss || nowMs >= lease.watch.endMs;
+    const isLacking = isMiss || isExpired;
     return isLacking && lease.policy.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
   }
 

@@ -1,5 +1,5 @@
 /**
- * The leased pages of one directory. They are in order and do not overlap, but may leave gaps. Pure.
+ * The leased pages of one directory: in order and without overlap, but perhaps with gaps. Pure.
  * @module
  */
 
@@ -31,15 +31,22 @@ export class DirectoryLease {
     return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
   }
 
-  /** Adds a page that begins where another one ends, or replaces one. */
+  /**
+   * Adds a page that begins where another one begins or ends. Changes shift the bounds of pages, so
+   * it also replaces those that it mostly covers; otherwise fragments would accumulate.
+   */
   put(page: LeasedPage): void {
     const at = this.#countBefore(page.startAfter);
-    if (at > 0 && this.#pages[at - 1]?.nextAfter !== page.startAfter) return;
-    const [old] = this.#pages.splice(at, this.pageAfter(page.startAfter) ? 1 : 0, page);
-    if (old !== undefined) mark("directoryLease.pageRefetched");
-    const next = this.#pages[at + 1];
+    const isRefetched = this.pageAfter(page.startAfter) !== undefined;
+    if (isRefetched) mark("directoryLease.pageRefetched");
+    else if (at > 0 && this.#pages[at - 1]?.nextAfter !== page.startAfter) return;
+    const isCovered = ({ names, startAfter }: LeasedPage) =>
+      page.nextAfter === null || isBefore(names[names.length >> 1] ?? startAfter, page.nextAfter);
+    const end = Math.max(at + Number(isRefetched), partitionPoint(this.#pages, isCovered));
+    const next = this.#pages[end];
     if (next !== undefined) page.endAt(next.startAfter);
-    this.memoryBytes += page.memoryBytes - (old?.memoryBytes ?? 0);
+    for (const old of this.#pages.splice(at, end - at, page)) this.memoryBytes -= old.memoryBytes;
+    this.memoryBytes += page.memoryBytes;
     this.#extend(page);
   }
 

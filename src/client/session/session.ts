@@ -9,6 +9,7 @@
 import { hasReason } from "../../common/errors.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
+import { pagesAbove } from "../../common/recalled_paths.ts";
 import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
 import { pause, quiet } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
@@ -159,12 +160,26 @@ export class Session {
     this.#confirmed = { term, sequence };
     if (recalledPaths.length === 0) return;
     this.#stamp += 1;
-    if (recalledPaths.includes("/") || this.#recalled.size > RECALLS_MAX) {
+    if (recalledPaths.includes("/") || (this.#recalled.size > RECALLS_MAX && !this.#compact())) {
       this.#recalled.clear();
       this.#recalled.set("", this.#stamp);
     } else {
       for (const path of recalledPaths) this.#recalled.set(path, this.#stamp);
     }
+  }
+
+  /**
+   * Widens the recalls of rows to their directories, so that a busy one costs no other its pages.
+   * @returns whether that has made enough room
+   */
+  #compact(): boolean {
+    for (const [path, stamp] of this.#recalled) {
+      const pages = pagesAbove(path);
+      if (pages === null) continue;
+      this.#recalled.delete(path);
+      this.#recalled.set(pages, Math.max(stamp, this.#recalled.get(pages) ?? 0));
+    }
+    return this.#recalled.size <= RECALLS_MAX / 2;
   }
 
   /** A call has failed with the reason SESSION_ENDED. */

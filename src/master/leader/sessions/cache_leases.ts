@@ -182,6 +182,7 @@ export class CacheLeases {
     for (const child of unlinked) this.#outdateRow(child.parentId, child);
     for (const [id, inode] of inodes) {
       this.#outdate(id, inode);
+      this.#outdate(childrenOf(id), inode);
       this.#outdateRow(id, null);
       if (inode !== null && inode.parentId !== NO_PARENT) this.#outdateRow(inode.parentId, inode);
       // Hard links show the status of their primary.

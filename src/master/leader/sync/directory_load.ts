@@ -90,9 +90,18 @@ export class DirectoryLoad {
     await this.#journalSkipped();
     // A missing folder may still appear, so it does not count as listed.
     await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
-    if (exists && this.#agreesWithListing())
-      known.note(id, { digests: this.#digests, isChanging: !this.#isFirst });
+    if (exists && this.#agreesWithListing()) this.#keepDigests();
     return exists;
+  }
+
+  /** Earlier digests that no change has dropped have differed without a cause. */
+  #keepDigests(): void {
+    const { digests, failedCount } = this.#reconciler.known.of(this.#observed.id);
+    this.#reconciler.known.note(this.#observed.id, {
+      digests: this.#digests,
+      isChanging: !this.#isFirst,
+      failedCount: digests === undefined ? 0 : failedCount + 1,
+    });
   }
 
   /**
@@ -106,7 +115,7 @@ export class DirectoryLoad {
     const inode = this.#parts.state.view.inode(id);
     if (inode?.kind !== "directory" || inode.childCount < VALIDATED_CHILDREN_MIN) return false;
     if (isChanging || this.#contested.size > 0) return false;
-    if (failedCount === FAILED_VALIDATIONS_MAX) return false;
+    if (failedCount >= FAILED_VALIDATIONS_MAX) return false;
     const isSame = await directory.store.isListedAs(directory.within, digests);
     this.#reconciler.known.note(id, { failedCount: isSame ? 0 : failedCount + 1 });
     return isSame;
@@ -152,7 +161,9 @@ export class DirectoryLoad {
     const { store, within } = this.#observed.directory;
     if (this.#observed.observation.isVoid) throw OUTDATED;
     this.#shownCount += piece.length;
-    if (this.#matches(piece, validator ?? { digest: digestOf(piece) })) return;
+    const { failedCount } = this.#reconciler.known.of(this.#observed.id);
+    const ofDriver = failedCount < FAILED_VALIDATIONS_MAX ? validator : undefined;
+    if (this.#matches(piece, ofDriver ?? { digest: digestOf(piece) })) return;
     if (this.#expected !== undefined) await this.#beginComparing();
     for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);
     if (before !== undefined && this.#isFirst) this.#advance(before);

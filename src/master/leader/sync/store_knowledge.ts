@@ -34,7 +34,7 @@ type Directory = {
   digests?: readonly PageDigest[] | undefined;
   /** Whether that listing has found a change, so that the next one probably will. */
   isChanging?: boolean;
-  /** Consecutive comparisons by the driver that have failed, although no change was found. */
+  /** Consecutive comparisons of digests that have failed, although no change was found. */
   failedCount: number;
 };
 
