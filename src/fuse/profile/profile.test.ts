@@ -41,3 +41,15 @@ test("a user reads only own records, and learns how many were dropped", () => {
   ask({ kind: "release", handle: 2 });
   assert.equal(file.isOpen, false);
 });
+
+test("users can neither lock root out nor have the requests of others recorded", () => {
+  const file = new ProfileFile();
+  let unique = 0;
+  const operation = { kind: "open", flags: 0 } as const;
+  const opens = (uid: number) =>
+    file.answer({ unique: ++unique, node: 0, uid, gid: 0, pid: 1, operation }).readInt32LE(4) === 0;
+  for (let uid = 54_321; opens(uid); uid++) while (opens(uid));
+  assert.equal(file.isWatching(7), false);
+  assert.ok(opens(0));
+  assert.equal(file.isWatching(7), true);
+});

@@ -20,7 +20,9 @@ import { PROFILE_NAME, type ProfileGap, type ProfileRecord } from "./records.ts"
 
 /** Other nodes count up from the root. */
 const NODE = 2 ** 52;
-const READERS_MAX = 8;
+const READERS_PER_USER_MAX = 4;
+/** Does not hold for those who see all requests, so that others cannot lock them out. */
+const READERS_MAX = 16;
 const BACKLOG_CHARS_MAX = 4 * 1024 * 1024;
 const EPOCH = { seconds: 0, nanoseconds: 0 };
 const ATTRIBUTES: Attributes = {
@@ -28,6 +30,8 @@ const ATTRIBUTES: Attributes = {
   ...{ accessed: EPOCH, modified: EPOCH, changed: EPOCH },
 };
 const { EBUSY, ENODATA, EPERM } = constants.errno;
+
+const seesAll = (uid: number) => uid === 0 || uid === process.getuid?.();
 
 class Reader {
   readonly uid: number;
@@ -37,6 +41,10 @@ class Reader {
 
   constructor(uid: number) {
     this.uid = uid;
+  }
+
+  sees(uid: number): boolean {
+    return uid === this.uid || seesAll(this.uid);
   }
 
   add(line: string): void {
@@ -73,11 +81,15 @@ export class ProfileFile {
     return this.#readers.size > 0;
   }
 
+  /** Whether a reader would get the records of a user. */
+  isWatching(uid: number): boolean {
+    return this.isOpen && [...this.#readers.values()].some((reader) => reader.sees(uid));
+  }
+
   /** Root and the mount's user get the requests of all users. */
   publish(record: ProfileRecord): void {
     const line = lineOf(record);
-    for (const reader of this.#readers.values())
-      if ([0, process.getuid?.(), record.uid].includes(reader.uid)) reader.add(line);
+    for (const reader of this.#readers.values()) if (reader.sees(record.uid)) reader.add(line);
   }
 
   answer({ unique, uid, operation }: FuseRequest): Buffer {
@@ -111,10 +123,14 @@ export class ProfileFile {
     }
   }
 
+  #admits(uid: number): boolean {
+    const own = [...this.#readers.values()].filter((reader) => reader.uid === uid);
+    return own.length < READERS_PER_USER_MAX && (seesAll(uid) || this.#readers.size < READERS_MAX);
+  }
+
   /** Also continues a descriptor that the previous process has opened. */
   #readerOf(handle: number, uid: number): Reader | undefined {
-    if (!this.#readers.has(handle) && this.#readers.size < READERS_MAX)
-      this.#readers.set(handle, new Reader(uid));
+    if (!this.#readers.has(handle) && this.#admits(uid)) this.#readers.set(handle, new Reader(uid));
     return this.#readers.get(handle);
   }
 }

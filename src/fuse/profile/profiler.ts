@@ -39,7 +39,9 @@ export class Profiler {
   /** As `MountedFiles.answer`. */
   answer(request: FuseRequest): Promise<Answer | null> {
     if (isForProfile(request)) return Promise.resolve(this.#answerReader(request));
-    return this.#file.isOpen ? this.#record(request) : this.#files.answer(request);
+    // Python sends an ioctl with each open. Its refusal would look like a fault.
+    const isRecorded = this.#file.isWatching(request.uid) && request.operation.kind !== "unknown";
+    return isRecorded ? this.#record(request) : this.#files.answer(request);
   }
 
   #answerReader(request: FuseRequest): Answer {
