@@ -61,7 +61,7 @@ groups:
           summary: "The under store of {{ $labels.mount }} is down"
 
       - alert: RockpoolStoreErrors
-        expr: (rate(Rockpool_StoreErrors[5m]) / rate(Rockpool_StoreRequests[5m]) > 0.05) and on(instance) Master_RoleId == 1
+        expr: (rate(Rockpool_StoreErrors[5m]) / rate(Rockpool_StoreCalls[5m]) > 0.05) and on(instance) Master_RoleId == 1
         for: 10m
         labels: { severity: warning }
         annotations:

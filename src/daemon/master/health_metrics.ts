@@ -109,8 +109,14 @@ export function healthFamilies(health: MasterHealth, { live }: DaemonContext): r
     ),
     byMount(
       "counter",
+      "Rockpool.StoreCalls",
+      "Calls of the store's driver, each with any number of requests",
+      (uri) => activity.totalsOf(uri).calls,
+    ),
+    byMount(
+      "counter",
       "Rockpool.StoreErrors",
-      "Requests that failed or stalled",
+      "Calls that failed or stalled",
       (uri) => activity.totalsOf(uri).errors,
     ),
     byMount(
