@@ -65,6 +65,7 @@ export interface TransportCall {
   onCancelled(tell: () => void): void;
   /** Whether the call's stream is still open after a round trip to the client. */
   isAwaited(): Promise<boolean>;
+  delivered?(): Promise<void>;
   noteStoreWait?(ms: number): void;
 }
 
@@ -128,6 +129,10 @@ class ServerContext implements CallContext {
       this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
       if (performance.now() - begunMs <= promptMs) return;
     }
+  }
+
+  async delivered(): Promise<void> {
+    await this.#call.delivered?.();
   }
 
   noteStoreWait(ms: number): void {

@@ -133,6 +133,11 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
     return this.#stream.isOpen;
   }
 
+  async delivered(): Promise<void> {
+    await this.out.emptied(); // a PING overtakes queued data
+    await this.#origin.roundTrips.make();
+  }
+
   noteStoreWait(ms: number): void {
     if (this.writable && fieldOf(this.#fields, TRACE_HEADER.name) === TRACE_HEADER.value)
       this.write(encodeStoreWait(ms), () => {});

@@ -157,6 +157,7 @@ export class MessagePush<S> implements Outbound<S> {
   readonly #encode: (message: S) => Uint8Array;
   #pendingBytes = 0;
   #failure: RockpoolError | null = null;
+  #onEmpty: (() => void) | null = null;
   #waiters: { readonly resolve: () => void; readonly reject: (error: RockpoolError) => void }[] =
     [];
 
@@ -181,6 +182,7 @@ export class MessagePush<S> implements Outbound<S> {
 
   #sent(lengthBytes: number): void {
     this.#pendingBytes -= lengthBytes;
+    if (this.#pendingBytes === 0) this.#onEmpty?.();
     if (this.#pendingBytes > PENDING_BYTES_LOW || this.#waiters.length === 0) return;
     const waiters = this.#waiters;
     this.#waiters = [];
@@ -193,10 +195,19 @@ export class MessagePush<S> implements Outbound<S> {
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
+  /** Resolves when the sink has taken all messages, or never will. Only one caller may wait. */
+  emptied(): Promise<void> {
+    if (this.#pendingBytes === 0 || this.#failure !== null) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onEmpty = resolve;
+    });
+  }
+
   /** The peer is gone. Everybody who waits for room, now or later, gets `failure`. */
   fail(failure: RockpoolError): void {
     if (this.#failure !== null) return;
     this.#failure = failure;
+    this.#onEmpty?.();
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) waiter.reject(failure);

@@ -83,6 +83,8 @@ export type CallContext = {
    * @throws RockpoolError CANCELLED; UNAUTHENTICATED when its login has ended meanwhile
    */
   requireAwaited(promptMs?: number): Promise<void>;
+  /** Resolves when the client has the responses so far, or is gone. At once with grpc-js. */
+  delivered?(): Promise<void>;
   /** Tells a client that traces this call of a wait for an under store (call_trace.ts). */
   noteStoreWait?(ms: number): void;
 };

@@ -17,7 +17,7 @@ export class Usage {
   estimatedBytes = 0;
   leaderMs = 0;
   workerMs = 0;
-  /** A worker waited for a peer, or for the client to take bytes. */
+  /** A worker waited for a peer, or for a client on another host to take bytes. */
   networkMs = 0;
   storeMs = 0;
 }
@@ -55,6 +55,8 @@ export function mainWaitOf(usage: Usage): string {
   return totalMs === 0 ? "" : `${main} ${Math.round((100 * usage[`${main}Ms`]) / totalMs)}%`;
 }
 
+/** A read that the client's worker has passed on to another one. */
+export const RELAYED_READ = "readRelayed";
 /** A worker's read for another one, which counts the same bytes for its client. */
 export const READ_FOR_PEER = "readForPeer";
 /** What Alluxio's clients report of the short-circuit reads that workers have estimated. */

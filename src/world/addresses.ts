@@ -38,10 +38,15 @@ export async function isLoopbackHost(host: string): Promise<boolean> {
   return addresses !== null && addresses.length > 0 && addresses.every(isLoopbackAddress);
 }
 
+/** Empty in a sandbox that hides the network devices. */
 export function ownAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap((one = []) =>
-    one.map(({ address }) => address),
-  );
+  try {
+    return Object.values(networkInterfaces()).flatMap((one = []) =>
+      one.map(({ address }) => address),
+    );
+  } catch {
+    return [];
+  }
 }
 
 /**

@@ -4,11 +4,17 @@
  */
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import type { CallContext } from "../../rpc/service.ts";
-import { OTHERS, READ_FOR_PEER, type Usage } from "../../telemetry/activity_report.ts";
+import {
+  OTHERS,
+  READ_FOR_PEER,
+  RELAYED_READ,
+  type Usage,
+} from "../../telemetry/activity_report.ts";
 import { ClientNames } from "../../telemetry/client_names.ts";
 import { type UsageEntry, UsageTable } from "../../telemetry/usage_table.ts";
 import { isLoopbackAddress, ownAddresses } from "../../world/addresses.ts";
 import type { World } from "../../world/ports.ts";
+import { DeliveryTimes } from "./delivery_times.ts";
 import type { WorkerCounters } from "./worker_api.ts";
 
 const TABLE_SIZE = 64;
@@ -29,7 +35,7 @@ export const EDGE: Reader = { name: "(edge)", isLocal: false };
 const READS = {
   cache: { operation: "readLocal", bytes: "localBytes", wait: "workerMs" },
   remoteCache: { operation: "readRemote", bytes: "peerBytes", wait: "workerMs" },
-  peer: { operation: "readRelayed", bytes: "peerBytes", wait: "networkMs" },
+  peer: { operation: RELAYED_READ, bytes: "peerBytes", wait: "networkMs" },
   store: { operation: "readStore", bytes: "storeBytes", wait: "storeMs" },
 } as const;
 
@@ -41,6 +47,7 @@ export class UsageMeter {
   readonly clock: World["clock"];
   readonly #counters: WorkerCounters;
   readonly #table: UsageTable<InodeId>;
+  readonly #deliveries: DeliveryTimes;
   readonly #names = new ClientNames();
   readonly #ownAddresses = new Set(ownAddresses());
   #batches: { readonly endedMs: number; readonly entries: readonly UsageEntry<InodeId>[] }[] = [];
@@ -48,6 +55,7 @@ export class UsageMeter {
   constructor(counters: WorkerCounters, { clock, random }: Pick<World, "clock" | "random">) {
     this.clock = clock;
     this.#counters = counters;
+    this.#deliveries = new DeliveryTimes(clock);
     this.#table = new UsageTable(TABLE_SIZE, random);
   }
 
@@ -68,6 +76,14 @@ export class UsageMeter {
     usage[kind.bytes] += bytes;
     usage[kind.wait] += waitMs;
     return usage;
+  }
+
+  /** Books the time that the last bytes of a call's reads spend on the link. */
+  addDelivery(call: CallContext, reader: Reader, id: BlockId, origin: Origin, readCount = 1): void {
+    if (reader.isLocal || readCount === 0) return;
+    this.#deliveries.estimate(call, (ms) => {
+      this.addRead(reader, id, origin, 0, 0).networkMs += readCount * ms;
+    });
   }
 
   /** @param usage the row of the read */

@@ -55,8 +55,9 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
       out.send(encode(GRANT, grant));
       const report = await messages.next();
       const client = readerOf(range, context, deps.usage);
-      if (report.done !== true)
-        for (const read of decode(SERVED_READS, report.value)) count(reader, read, client, deps);
+      const reads = report.done === true ? [] : decode(SERVED_READS, report.value);
+      for (const read of reads) count(reader, read, client, deps);
+      deps.usage.addDelivery(context, client, blockId, "cache", reads.length);
     } finally {
       counters.readsActive -= activeCountOf(request);
       unsubscribe();
@@ -87,7 +88,7 @@ function count(
   counters.bytesReadLocal += lengthBytes;
   counters.bytesSent += lengthBytes;
   const row = usage.addRead(client, reader.blockId, "cache", lengthBytes, read.diskUs / 1000);
-  row.networkMs += (tookUs - read.diskUs) / 1000;
+  if (!client.isLocal) row.networkMs += (tookUs - read.diskUs) / 1000;
   usage.countRead(row, "cache", lengthBytes);
   onCallEnd?.(readBlockShape.path, STATUS_CODES.OK, tookUs / 1000);
 }

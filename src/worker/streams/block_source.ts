@@ -64,6 +64,8 @@ export type Batch = {
 
 export interface BlockSource {
   readonly kind: "local" | "ufs";
+  /** What a read that fails has probably waited for. */
+  readonly expectedOrigin: Origin;
   /** End of the source's bytes, at most the end of the range. */
   readonly endBytes: number;
   /**
@@ -140,6 +142,7 @@ function localSource(
   const endBytes = Math.min(range.endBytes, reader.lengthBytes);
   return {
     kind: "local",
+    expectedOrigin: "cache",
     endBytes,
     read: (startBytes) => readCached(reader, range, followed, { startBytes, endBytes }, deps),
     close: () => reader.close(),

@@ -30,6 +30,11 @@ export class ColdSource implements BlockSource {
     this.#deps = deps;
   }
 
+  /** A peer that fails is followed by the store, where that is allowed. */
+  get expectedOrigin(): Origin {
+    return this.#block.isPeerOnly === true ? "peer" : "store";
+  }
+
   async read(startBytes: number): Promise<Batch | null> {
     const { fetcher } = this.#deps;
     const [block, range] = [this.#block, this.#range];

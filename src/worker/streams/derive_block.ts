@@ -56,12 +56,20 @@ export function blockEditsTable(deps: Deps): ServiceTable {
     let derivation: Derivation | null = null;
     let id: BlockId | null = null;
     let writtenBytes = 0;
-    const begunMs = deps.clock.monotonicMs();
+    let workerMs = 0;
+    const timed = async (work: () => Promise<unknown> | undefined) => {
+      const begunMs = deps.clock.monotonicMs();
+      try {
+        await work();
+      } finally {
+        workerMs += deps.clock.monotonicMs() - begunMs;
+      }
+    };
     deps.counters.writesActive++;
     try {
       for await (const request of requests) {
         if (derivation !== null) {
-          await derivation.add(request);
+          await timed(() => derivation?.add(request));
           writtenBytes += request.data?.length ?? 0;
           continue;
         }
@@ -71,13 +79,14 @@ export function blockEditsTable(deps: Deps): ServiceTable {
         derivation = new Derivation(deps, block, context.signal);
         ({ id } = block);
       }
-      await derivation?.commit();
-      if (id === null) return;
-      const usage = deps.usage.at(deps.usage.clientOf(context), "writeEdit", id);
-      usage.operations++;
-      usage.writtenBytes += writtenBytes;
-      usage.workerMs += deps.clock.monotonicMs() - begunMs;
+      await timed(() => derivation?.commit());
     } finally {
+      if (id !== null) {
+        const usage = deps.usage.at(deps.usage.clientOf(context), "writeEdit", id);
+        usage.operations++;
+        usage.writtenBytes += writtenBytes;
+        usage.workerMs += workerMs;
+      }
       deps.counters.writesActive--;
       await derivation?.close();
     }

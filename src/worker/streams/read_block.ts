@@ -149,6 +149,8 @@ class BlockRead {
   #position: number;
   /** That of the first miss. */
   #origin: Origin = "cache";
+  /** From where the next batch is expected, until it has come. */
+  #awaited: Origin | null = null;
   /** The batch after the one being sent. */
   #ahead: Promise<Batch | null> | null = null;
 
@@ -174,12 +176,11 @@ class BlockRead {
     const { usage } = this.#deps;
     const { blockId, startBytes } = this.#range;
     const sentBytes = this.#position - startBytes;
-    const origin = sentBytes === 0 && this.#source?.kind === "ufs" ? "store" : this.#origin;
-    usage.countRead(
-      usage.addRead(this.#reader, blockId, origin, 0, this.#lap()),
-      origin,
-      sentBytes,
-    );
+    const [origin, waitMs] = [this.#awaited ?? this.#origin, this.#lap()];
+    if (this.#awaited === "store") this.#context.noteStoreWait?.(waitMs);
+    const row = usage.addRead(this.#reader, blockId, origin, 0, waitMs);
+    usage.countRead(row, this.#origin, sentBytes);
+    if (sentBytes > 0) usage.addDelivery(this.#context, this.#reader, blockId, origin);
   }
 
   #lap(): number {
@@ -195,7 +196,9 @@ class BlockRead {
       const { isOfAlluxio, startBytes } = this.#range;
       if (isOfAlluxio && this.#source.kind === "ufs") this.#progress.startSlowly(startBytes);
       if (this.#progress.isEnough) return;
+      this.#awaited = this.#source.expectedOrigin;
       const batch = await this.#next();
+      this.#awaited = null;
       if (batch === null) return; // The file is shorter than its metadata says: the client notices that, and reloads the metadata.
       await this.#send(batch);
     }
@@ -218,6 +221,7 @@ class BlockRead {
       this.#deps.onEvent({ kind: "readFellBack", blockId, reason: error.message });
       await this.close();
       this.#source = await openSource(this.#range, this.#deps);
+      this.#awaited = this.#source.expectedOrigin;
       return this.#source.read(this.#position);
     }
   }
@@ -248,7 +252,9 @@ class BlockRead {
       drop(batch, sentCount);
       const [{ blockId }, bytes] = [this.#range, this.#position - startBytes];
       const usage = this.#deps.usage.addRead(this.#reader, blockId, batch.origin, bytes, waitMs);
-      usage.networkMs += this.#lap();
+      const sendMs = this.#lap();
+      // Without a link, only the client's own pauses hold bytes back.
+      if (!this.#reader.isLocal) usage.networkMs += sendMs;
     }
   }
 
