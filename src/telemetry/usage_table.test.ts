@@ -40,3 +40,10 @@ test("many small files keep their share, and a heavy client that comes late its 
   assert.equal(countOf(late), 40_000);
   assert.ok(Math.abs(countOf(late.filter(({ subject }) => subject % 4 === 0)) - 10_000) < 2500);
 });
+
+test("one slow operation keeps its client and subject among many fast ones", () => {
+  const table = tableOf(16, 1);
+  table.at("slow", "rename", -1).storeMs += 60_000;
+  for (let client = 0; client < 1000; client++) table.at(`${client}`, "rename", 0).operations += 5;
+  assert.equal(table.drain().find(({ client }) => client === "slow")?.subject, -1);
+});

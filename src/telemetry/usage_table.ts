@@ -8,7 +8,7 @@
  * @module
  */
 import type { Random } from "../world/ports.ts";
-import { addUsage, OTHERS, readBytesOf, Usage } from "./activity_report.ts";
+import { addUsage, OTHERS, readBytesOf, totalMsOf, Usage } from "./activity_report.ts";
 
 export type UsageEntry<S> = {
   readonly client: string;
@@ -18,14 +18,13 @@ export type UsageEntry<S> = {
 };
 
 const BYTES_PER_OPERATION = 64 * 1024;
+const MS_PER_OPERATION = 10;
 /** The table grows to this multiple of its size between two compactions. */
 const GROWTH = 8;
 
 function weightOf(usage: Usage): number {
-  return Math.max(
-    1,
-    usage.operations + (readBytesOf(usage) + usage.writtenBytes) / BYTES_PER_OPERATION,
-  );
+  const ofBytes = (readBytesOf(usage) + usage.writtenBytes) / BYTES_PER_OPERATION;
+  return Math.max(1, usage.operations + ofBytes + totalMsOf(usage) / MS_PER_OPERATION);
 }
 
 function totalWeightOf(entries: readonly UsageEntry<unknown>[]): number {

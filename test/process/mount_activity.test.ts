@@ -96,6 +96,17 @@ describe("activity and profile", { skip: reasonNotToMount() }, () => {
     assert.match(stdout, /^shortCircuitRead /m);
   });
 
+  test("a hot directory is listed under its new name, until it is removed", async () => {
+    const { cluster, files } = mounted;
+    const isHot = async (wanted: string) =>
+      (await files.admin.health())?.hotDirectories.some(({ path }) => path === wanted) === true;
+    await cluster.until("the directory is hot", () => isHot("/job"));
+    await files.rename("/job", "/done");
+    assert.deepEqual([await isHot("/job"), await isHot("/done")], [false, true]);
+    await cluster.cli("fs", "rm", "-R", "/done");
+    assert.equal(await isHot("/done"), false);
+  });
+
   test("top counts the requests of the S3 API", async (context) => {
     const proxy = await S3Proxy.start(mounted.cluster);
     context.after(() => proxy.stop());

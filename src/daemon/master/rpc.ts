@@ -19,6 +19,7 @@ import { findOnlyCopies } from "../../master/workers/only_copies.ts";
 import { FileEdits } from "../../proto/gen/edits.ts";
 import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
 import { Posix } from "../../proto/gen/posix.ts";
+import { ClusterActivity } from "../../proto/gen/rockpool_internal.ts";
 import { ClientSessions } from "../../proto/gen/sessions.ts";
 import type { RpcServerOptions } from "../../rpc/call_runner.ts";
 import { openRpcServer } from "../../rpc/open_server.ts";
@@ -124,8 +125,8 @@ function servicePorts(
     health: {
       noteWorker: (...report) => watch.health.noteWorker(...report),
       noteClient: (...report) => watch.health.noteClient(...report),
-      activity: (query, viewer) =>
-        watch.health.activityReport(query, watch.health.usage.viewerOf(viewer)),
+      activity: async (query, viewer) =>
+        watch.health.activityReport(query, await watch.health.usage.viewerOf(viewer, query)),
       async report() {
         const { census, health } = watch;
         // A census from before the workers registered takes their files for lost.
@@ -156,10 +157,11 @@ function servicePorts(
 function observed(table: ServiceTable, watch: MasterObservers): ServiceTable {
   if (table.name === FileSystemMasterClientService.name || table.name === Posix.name)
     return inTurns(watched(table, watch.callWatch()), watch.turns);
+  if (table.name === ClusterActivity.name) return inTurns(table, watch.turns);
   if (table.name !== ClientSessions.name && table.name !== FileEdits.name) return table;
-  // The leader holds these two back on purpose.
-  const { Heartbeat, TestLock } = ClientSessions.methods;
-  return watched(table, watch.usageWatch(), [Heartbeat.path, TestLock.path]);
+  // No program waits for a renewal, and the leader holds the other two back on purpose.
+  const { RenewDirectories, Heartbeat, TestLock } = ClientSessions.methods;
+  return watched(table, watch.usageWatch(), [RenewDirectories.path, Heartbeat.path, TestLock.path]);
 }
 
 /** The server, not listening yet. */

@@ -2,26 +2,41 @@
  * Feeds a master's usage history from its calls and heartbeats, and reports it.
  * @module
  */
+import { setImmediate } from "node:timers/promises";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { InodeId, WorkerId } from "../../common/ids.ts";
-import { parentOf, parsePath } from "../../common/path.ts";
+import { parsePath } from "../../common/path.ts";
 import type { Reported } from "../../master/health/activity.ts";
-import { UsageHistory } from "../../master/health/usage_history.ts";
-import { ADMINISTRATOR, queryUsage, type Viewer } from "../../master/health/usage_query.ts";
+import { PATH_CHARS_MAX, UsageHistory } from "../../master/health/usage_history.ts";
+import {
+  ADMINISTRATOR,
+  prepareViewer,
+  queryUsage,
+  type Viewer,
+} from "../../master/health/usage_query.ts";
 import type { Principal } from "../../master/model/api.ts";
+import { targetOf } from "../../master/model/inode_tree.ts";
 import { mayFind } from "../../master/model/permissions.ts";
 import type { WatchedCall } from "../../master/services/call_watch.ts";
 import type { FileUsage } from "../../proto/gen/file_usage.ts";
 import { authorityOf } from "../../rpc/channel.ts";
 import type { CallContext } from "../../rpc/service.ts";
-import { OTHERS, REPORTED_READ, readBytesOf } from "../../telemetry/activity_report.ts";
+import {
+  type ActivityQuery,
+  OTHERS,
+  REPORTED_READ,
+  readBytesOf,
+  type UsageRow,
+} from "../../telemetry/activity_report.ts";
 import { ClientNames } from "../../telemetry/client_names.ts";
 import type { HotDirectory } from "../../telemetry/health_report.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterParts } from "./parts.ts";
 
 const HOT_DIRECTORIES_MAX = 10;
+const HOT_CANDIDATES = 100;
+const DIRECTORIES_MAX = 16_384;
 const WORKERS_MAX = 10_000;
 /** Their path is the directory that they use. Other calls use its parent. */
 const LISTINGS = new Set(["listStatus", "leaseDirectory"]);
@@ -38,6 +53,7 @@ export function readOr<T>(fallback: T, read: () => T): T {
 
 function subjectOf({ command, source, fileId }: WatchedCall): InodeId | string | null {
   if (source === null) return fileId;
+  if (source.length > PATH_CHARS_MAX) return null; // a slice would keep all of it in memory
   return LISTINGS.has(command) ? source : source.slice(0, source.lastIndexOf("/") || 1);
 }
 
@@ -47,17 +63,15 @@ export class MasterUsage {
   readonly #names = new ClientNames();
   /** The last window of each worker of 0.4.0, whose heartbeats repeat it. */
   readonly #windows = new BoundedMap<WorkerId, string | undefined>(WORKERS_MAX);
+  /** By the paths under which they were used. */
+  readonly #directoryIds = new BoundedMap<string, InodeId>(DIRECTORIES_MAX);
   /** Both are computed on demand, once in a period. */
-  #hottest: readonly HotDirectory[] | null = null;
+  #hottest: readonly UsageRow[] | null = null;
   readonly #workerNames = new Map<WorkerId, string>();
 
   constructor(world: World, parts: MasterParts) {
     this.#parts = parts;
-    this.history = new UsageHistory(world, (id) => {
-      const { view } = parts.state;
-      const path = readOr(null, () => view.pathOf(view.currentId(id)));
-      return path && parentOf(path);
-    });
+    this.history = new UsageHistory(world, (id) => readOr(null, () => this.#directoryOf(id)));
   }
 
   noteCall(call: WatchedCall): void {
@@ -90,22 +104,43 @@ export class MasterUsage {
     this.#workerNames.clear();
   }
 
-  viewerOf(principal: Principal): Viewer {
+  async viewerOf(principal: Principal, query: ActivityQuery): Promise<Viewer> {
     if (principal.isSuperuser) return ADMINISTRATOR;
-    const { view } = this.#parts.state;
-    return {
-      user: principal.user,
-      maySee: (path) => readOr(false, () => mayFind(principal, view.walk(parsePath(path)))),
-    };
+    const { state } = this.#parts;
+    const maySee = (path: string) =>
+      readOr(false, () => mayFind(principal, state.view.walk(parsePath(path))));
+    return prepareViewer(this.history, query, { user: principal.user, maySee }, setImmediate);
   }
 
+  /** Under their present names, and without removed ones. */
   hotDirectories(): readonly HotDirectory[] {
-    const query = { last: "1h", sort: "read", limit: String(HOT_DIRECTORIES_MAX + 1) };
-    this.#hottest ??= queryUsage(this.history, query, ADMINISTRATOR)
-      .directories.map((row) => ({ path: row.name, readBytes: Math.round(readBytesOf(row)) }))
-      .filter(({ path, readBytes }) => path !== OTHERS && readBytes > 0)
+    const query = { last: "1h", sort: "read", limit: String(HOT_CANDIDATES) };
+    this.#hottest ??= queryUsage(this.history, query, ADMINISTRATOR).directories;
+    const sums = new Map<string, number>();
+    for (const row of this.#hottest) {
+      const bytes = readBytesOf(row);
+      const path = bytes > 0 ? readOr(null, () => this.#presentPathOf(row.name)) : null;
+      if (path !== null) sums.set(path, (sums.get(path) ?? 0) + bytes);
+    }
+    return Array.from(sums, ([path, bytes]) => ({ path, readBytes: Math.round(bytes) }))
+      .sort((one, other) => other.readBytes - one.readBytes)
       .slice(0, HOT_DIRECTORIES_MAX);
-    return this.#hottest;
+  }
+
+  #presentPathOf(directory: string): string | null {
+    if (directory === OTHERS) return null;
+    const { view } = this.#parts.state;
+    const id = this.#directoryIds.get(directory) ?? targetOf(view.walk(parsePath(directory)))?.id;
+    return id === undefined ? null : view.pathOf(id);
+  }
+
+  #directoryOf(fileId: InodeId): string | null {
+    const { view } = this.#parts.state;
+    const id = view.inode(view.currentId(fileId))?.parentId ?? null;
+    if (id === null) return null;
+    const path = view.pathOf(id);
+    if (path !== null) this.#directoryIds.set(path, id);
+    return path;
   }
 
   /** Workers of 0.4.0 report the bytes read of each file, without client or origin. */

@@ -12,7 +12,7 @@ export const HISTORY_MS = 3_600_000;
 const UNMERGED_PERIODS = 12;
 const MERGED_MS = 300_000;
 const TABLE_SIZE = 512;
-const PATH_CHARS_MAX = 1024;
+export const PATH_CHARS_MAX = 1024;
 /** Committers make a directory for each task below these, and soon remove it. */
 const STAGING = /\/(?:_temporary|__magic|\.spark-staging-|\.hive-staging)/;
 

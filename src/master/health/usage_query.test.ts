@@ -49,6 +49,9 @@ test("bytes that an owner fetches for a relay count once, as read from the store
   const { directories, clients } = ask({});
   assert.deepEqual([directories[0]?.peerBytes, directories[0]?.storeBytes], [30, 70]);
   assert.equal(clients.length, 1);
+  history.at("bob@h", "readRelayed", "/d").peerBytes += 100;
+  const [own] = ask({}, { user: "ada", maySee: () => true }).clients;
+  assert.deepEqual([own?.peerBytes, own?.storeBytes], [65, 35]);
 });
 
 test("a filter reveals neither other users nor hidden directories", () => {

@@ -18,9 +18,11 @@ import {
 } from "../../telemetry/activity_report.ts";
 import { userOfClient } from "../../telemetry/client_names.ts";
 import type { UsageEntry } from "../../telemetry/usage_table.ts";
+import { withRelayedMisses } from "./relayed_misses.ts";
 import { HISTORY_MS, type Period, type UsageHistory, usageIn } from "./usage_history.ts";
 
 const COUNT_MAX = 1000;
+const CHECKS_PER_SLICE = 256;
 
 export type Viewer = {
   /** Null for one who sees the clients of all users. */
@@ -78,23 +80,31 @@ function* select(
   viewer: Viewer,
 ): Generator<UsageEntry<string>> {
   const names = new Map<string, string | null>();
-  for (const { byDirectory } of periods)
-    for (const { client, operation, subject, usage } of byDirectory.entries()) {
-      if (viewer.user !== null && userOfClient(client) !== viewer.user) continue;
-      if (!client.includes(query.client)) continue;
-      if (!names.has(subject)) names.set(subject, rowNameOf(subject, query, viewer));
-      const name = names.get(subject);
-      if (name) yield { client, operation, subject: name, usage };
-    }
+  const entries = periods.flatMap(({ byDirectory }) => byDirectory.entries());
+  for (const { client, operation, subject, usage } of withRelayedMisses(entries)) {
+    if (viewer.user !== null && userOfClient(client) !== viewer.user) continue;
+    if (!client.includes(query.client)) continue;
+    if (!names.has(subject)) names.set(subject, rowNameOf(subject, query, viewer));
+    const name = names.get(subject);
+    if (name) yield { client, operation, subject: name, usage };
+  }
 }
 
-/** What an owner has fetched for a relay came from the store, though the relay saw only a peer. */
-function moveToStore(usage: Usage, { storeBytes, storeMs }: Usage): void {
-  const [bytes, ms] = [Math.min(usage.peerBytes, storeBytes), Math.min(usage.networkMs, storeMs)];
-  usage.peerBytes -= bytes;
-  usage.storeBytes += bytes;
-  usage.networkMs -= ms;
-  usage.storeMs += ms;
+/** The same viewer with its permissions looked up, in slices that let other calls through. */
+export async function prepareViewer(
+  history: UsageHistory,
+  asked: ActivityQuery,
+  { user, maySee }: Viewer,
+  pause: () => Promise<unknown>,
+): Promise<Viewer> {
+  const known = new Map<string, boolean>();
+  for (const { byDirectory } of history.last(parse(asked).lastMs).periods)
+    for (const { client, subject } of byDirectory.entries()) {
+      if (known.has(subject) || userOfClient(client) !== user) continue;
+      known.set(subject, maySee(subject));
+      if (known.size % CHECKS_PER_SLICE === 0) await pause();
+    }
+  return { user, maySee: (directory) => known.get(directory) ?? maySee(directory) };
 }
 
 function ranked(sums: ReadonlyMap<string, Usage>, { keyOf, limit }: Query): UsageRow[] {
@@ -113,22 +123,14 @@ export function queryUsage(
   const query = parse(asked);
   const { periods, durationMs } = history.last(query.lastMs);
   const sums = () => new Map<string, Usage>();
-  const [clients, directories, operations, workers, forPeers] = [
-    sums(),
-    sums(),
-    sums(),
-    sums(),
-    sums(),
-  ];
+  const [clients, directories, operations, workers] = [sums(), sums(), sums(), sums()];
   for (const { client, operation, subject, usage } of select(periods, query, viewer)) {
     addUsage(usageIn(operations, operation), usage);
-    if (operation === READ_FOR_PEER) addUsage(usageIn(forPeers, subject), usage);
-    else if (operation !== REPORTED_READ) {
+    if (operation !== READ_FOR_PEER && operation !== REPORTED_READ) {
       addUsage(usageIn(clients, client), usage);
       addUsage(usageIn(directories, subject), usage);
     }
   }
-  for (const [name, usage] of directories) moveToStore(usage, usageIn(forPeers, name));
   for (const { byWorker } of periods)
     for (const [name, usage] of byWorker) addUsage(usageIn(workers, name), usage);
   return {

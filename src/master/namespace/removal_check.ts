@@ -41,7 +41,7 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
   const [held, removed] = [new Latch(), new Latch()];
   const prepare = async () => {
     await loader.ensureLoaded(path, freshnessFor(call));
-    if (isOrdered(parts, removal)) await asStoreWait(call, barrier.beforeDelete(call, path));
+    if (isOrdered(parts, removal)) await barrier.beforeDelete(call, path);
     if (!(await checkTaken(parts, removal))) return;
     // No file is completed there, or moved there, between the search and the removal.
     const holding = proposer.hold([path], () => {

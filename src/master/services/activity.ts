@@ -11,7 +11,7 @@ export function activityService(ports: MasterServicePorts): ServiceTable {
   const get = leaderUnary(ports, methods.GetActivity, async (query, context) => {
     const { principal } = await callOf(ports, context);
     const report = ports.health?.activity(query, principal) ?? refuse("The activity report");
-    return { json: JSON.stringify(report) };
+    return { json: JSON.stringify(await report) };
   });
   return { name, isAuthenticated: true, methods: [get] };
 }

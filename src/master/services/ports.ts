@@ -118,7 +118,7 @@ export type MasterServicePorts = {
   readonly health?: {
     noteWorker(workerId: WorkerId, metrics: readonly Reported[], usage: readonly FileUsage[]): void;
     noteClient(metrics: readonly Reported[], context: CallContext): void;
-    activity(query: ActivityQuery, viewer: Principal): ActivityReport;
+    activity(query: ActivityQuery, viewer: Principal): Promise<ActivityReport>;
     report(): Promise<HealthReport>;
   };
   readonly metrics: () => ReadonlyMap<string, MetricReading>;

@@ -34,7 +34,7 @@ const WINDOW = 16;
 const ATTEMPTS_MAX = 3;
 const HURRY_MS = 2000;
 
-type Waiter = Pick<Call, "givenUp">;
+type Waiter = Pick<Call, "givenUp" | "times">;
 type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
 
 export class PersistBarrier {
@@ -65,7 +65,7 @@ export class PersistBarrier {
 
   /** Like `forFile`, and fails if the store has got the file only under a conflict name. */
   async sync(call: Call, fileId: InodeId): Promise<void> {
-    await asStoreWait(call, this.forFile(call, fileId));
+    await this.forFile(call, fileId);
     const { view } = this.#parts.state;
     const file = view.inode(view.currentId(fileId));
     if (file === null || conflictNameOf(view, file) === undefined) return;
@@ -148,17 +148,17 @@ export class PersistBarrier {
   }
 
   /** @returns null when each file is persisted or removed */
-  async persist({ givenUp }: Waiter, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+  async persist(call: Waiter, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
     const { scheduler } = this.#parts.queue;
     const failures = new Map<InodeId, number>();
     for (let start = 0; scheduler !== null && start < fileIds.length; start += WINDOW) {
       const window = fileIds.slice(start, start + WINDOW);
       const isBehind = this.#goalOf(window);
       for (;;) {
-        if (givenUp?.aborted === true) throw new RockpoolError("CANCELLED", "Cancelled");
+        if (call.givenUp?.aborted === true) throw new RockpoolError("CANCELLED", "Cancelled");
         const left = await this.#enqueue(window.filter(isBehind));
         if (left.length === 0) break;
-        const failed = await scheduler.expedite(left);
+        const failed = await asStoreWait(call, scheduler.expedite(left));
         if (failed === null || !isBehind(failed.fileId) || !this.#isQueued(failed.fileId)) continue;
         const count = (failures.get(failed.fileId) ?? 0) + 1;
         if (count === ATTEMPTS_MAX || mayBeAway(failed.error)) return failed;

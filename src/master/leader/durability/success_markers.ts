@@ -16,6 +16,7 @@ import { openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { LeaderParts } from "../leader_parts.ts";
+import { asStoreWait } from "../store_wait.ts";
 import { conflictError } from "./name_conflicts.ts";
 import { errorOf, type PersistBarrier } from "./persist_barrier.ts";
 import type { FailedAttempt } from "./persist_scheduler.ts";
@@ -111,7 +112,7 @@ export class SuccessMarkers {
       const left = fileIds.filter((id) => state.view.persistRow(id) !== null).length;
       if (left < progress.left) progress = { left, atMs: nowMs };
       if (nowMs - progress.atMs >= OUTAGE_MAX_MS) return failed;
-      await sleep(world.timers, backoffMs(attempt, RETRY));
+      await asStoreWait(call, sleep(world.timers, backoffMs(attempt, RETRY)));
     }
   }
 

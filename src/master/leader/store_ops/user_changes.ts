@@ -25,6 +25,7 @@ import type { Handover } from "../../model/posix/hard_links.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { type Prepare, SYSTEM } from "../proposer.ts";
+import { asStoreWait } from "../store_wait.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
 import { checkEviction, handOverAll, needingCopies } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
@@ -66,7 +67,10 @@ export class UserChanges {
     } catch (error) {
       if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
       const isStale = error.reason === "STALE_VERSION";
-      if (result.value.kind !== "held" || !(await this.#sync(command, isStale, begunMs)))
+      if (
+        result.value.kind !== "held" ||
+        !(await asStoreWait(call, this.#sync(command, isStale, begunMs)))
+      )
         throw error;
       mark("change.repeatedAfterSync");
       return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
@@ -85,9 +89,12 @@ export class UserChanges {
   async #whenStored(call: Call, command: Command, result: DedupeRow): Promise<DedupeRow> {
     const { state, intents, world } = this.#parts;
     const begunMs = world.clock.monotonicMs();
-    const value = await intents.wait(result.intentIds, call.held ?? "progress");
-    if (call.times !== undefined) call.times.underStoreMs += world.clock.monotonicMs() - begunMs;
-    if (value !== null) return { value, intentIds: [] };
+    try {
+      const value = await intents.wait(result.intentIds, call.held ?? "progress");
+      if (value !== null) return { value, intentIds: [] };
+    } finally {
+      if (call.times !== undefined) call.times.underStoreMs += world.clock.monotonicMs() - begunMs;
+    }
     return firstResult(state.store, { ...call, command }) ?? result;
   }
 
