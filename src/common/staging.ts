@@ -80,3 +80,6 @@ export function decodeReceipt(contentHash: string): Receipt | null {
     throw new RockpoolError("INVALID_ARGUMENT", "The content hash is damaged", remedy, { cause });
   }
 }
+
+/** A worker sends a held object for at most this long after it last asked for the leader's order. */
+export const PUT_LEASE_MS = 3000;

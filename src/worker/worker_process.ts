@@ -450,7 +450,7 @@ async function open(
   });
   server.addService(
     workerControlTable(
-      { persister, mounts, clock },
+      { persister, mounts, clock, timers },
       standing,
       { store, peers, place },
       shared.receipts,

@@ -256,9 +256,16 @@ export class AzureBucket implements ObjectBucket {
     bytes: Uint8Array,
     maker: string,
     replaces: Replaces = "nothing",
+    _headers?: unknown,
+    abortSignal?: AbortSignal,
   ): Promise<string> {
     const options = { metadata: { [MAKER]: maker }, conditions: conditionOf(replaces) };
-    return this.#upload(key, bytes, options, { isOnce: true });
+    return this.#upload(
+      key,
+      bytes,
+      { ...options, ...(abortSignal && { abortSignal }) },
+      { isOnce: true },
+    );
   }
 
   /** Copies an object of any size. The copy gets another etag, and notes those of its original. */

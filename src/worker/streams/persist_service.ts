@@ -4,7 +4,7 @@
  * A small object is published by the request that carries its bytes. So the worker holds it until
  * the leader has reserved its path, and sends it on the leader's order. An order counts only soon
  * after this worker's last message: one that has waited in a suspended process may have outlived
- * its reservation.
+ * its reservation. While the request runs, the worker has the order repeated, which renews its lease.
  * @module
  */
 import { RockpoolError, STATUS_CODES } from "../../common/errors.ts";
@@ -19,7 +19,8 @@ import {
 } from "../../proto/gen/rockpool_internal.ts";
 import { bidi, type Method, type Outbound, unary } from "../../rpc/service.ts";
 import { S3Error } from "../../ufs/s3/s3_errors.ts";
-import type { Clock } from "../../world/ports.ts";
+import type { Clock, Timers } from "../../world/ports.ts";
+import { LeasedPut } from "./leased_put.ts";
 import type { Mounts } from "./mounts.ts";
 import { type Persister, responseOf } from "./persist_file.ts";
 
@@ -31,6 +32,7 @@ export type PersistServiceDeps = {
   readonly persister: Persister;
   readonly mounts: Mounts;
   readonly clock: Clock;
+  readonly timers: Timers;
 };
 
 export function persistMethods(deps: PersistServiceDeps): Method[] {
@@ -55,14 +57,16 @@ const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", messa
 class Staging {
   readonly #deps: PersistServiceDeps;
   readonly #out: Outbound<StageFileResponseInit>;
-  readonly #signal: AbortSignal;
   #held: Uint8Array | null = null;
-  #isOrderValid = () => false;
+  #running: LeasedPut | null = null;
+  /** The time since this worker's last message, and how long an order after it counts. */
+  #ageMs = () => Infinity;
+  #validMs = ORDER_VALID_MS;
 
   constructor(deps: PersistServiceDeps, out: Outbound<StageFileResponseInit>, signal: AbortSignal) {
     this.#deps = deps;
     this.#out = out;
-    this.#signal = signal;
+    signal.addEventListener("abort", () => this.#running?.cancel());
   }
 
   async serve(requests: AsyncIterator<StageFileRequest, undefined>): Promise<void> {
@@ -78,7 +82,7 @@ class Staging {
         if (request.put) await this.#put(file, request.put);
       }
     };
-    const following = follow();
+    const following = follow().finally(() => this.#running?.cancel());
     const report = async () => {
       const staged = await run.staged;
       const isHeld = staged.kind === "inline";
@@ -94,8 +98,9 @@ class Staging {
   #answer(response: StageFileResponseInit, validMs = ORDER_VALID_MS): void {
     const { clock } = this.#deps;
     const [monotonicMs, wallMs] = [clock.monotonicMs(), clock.wallMs()];
-    this.#isOrderValid = () =>
-      Math.max(clock.monotonicMs() - monotonicMs, Math.abs(clock.wallMs() - wallMs)) < validMs;
+    this.#validMs = validMs;
+    this.#ageMs = () =>
+      Math.max(clock.monotonicMs() - monotonicMs, Math.abs(clock.wallMs() - wallMs));
     this.#out.send(response);
   }
 
@@ -105,23 +110,24 @@ class Staging {
   ): Promise<void> {
     const { objects } = (await this.#deps.mounts.locate(mountId, tempUfsPath, "persist")).ufs
       .capabilities;
-    if (this.#held === null || objects === undefined || object === undefined)
+    const bytes = this.#held;
+    if (bytes === null || objects === undefined || object === undefined)
       throw invalid("No object is held");
-    if (!this.#isOrderValid()) {
+    if (this.#running === null && this.#ageMs() >= this.#validMs) {
       mark("persist.orderExpired");
       return this.#answer({}, REPEATED_VALID_MS);
     }
+    mark("persist.sentByWorker");
+    this.#running ??= new LeasedPut(this.#deps.timers, (signal) =>
+      objects.put({ path, replacedEtag, headers }, bytes, object.key, signal),
+    );
     try {
-      mark("persist.sentByWorker");
-      this.#answer({
-        etag: await objects.put(
-          { path, replacedEtag, headers },
-          this.#held,
-          object.key,
-          this.#signal,
-        ),
-      });
+      const etag = await this.#running.renew(this.#ageMs());
+      if (etag === null) return this.#answer({});
+      this.#running = null;
+      this.#answer({ etag });
     } catch (error) {
+      this.#running = null;
       if (!(error instanceof S3Error)) throw error;
       const { status, message, remedy, code, http } = error;
       this.#answer({ failure: { status: STATUS_CODES[status], message, remedy, code, http } });

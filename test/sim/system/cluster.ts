@@ -244,6 +244,12 @@ export class SimulatedCluster implements Target {
     this.#nemesis.storeDelayMs = delayMs;
   }
 
+  /** Holds back the packets between workers and masters. */
+  isolateWorkers(durationMs: number): void {
+    const masters = this.#masters.map(({ process }) => process);
+    for (const { process } of this.#workers) partition(process, masters, durationMs);
+  }
+
   onStoreChange(listener: () => void): void {
     this.#nemesis.onChange = listener;
   }

@@ -25,6 +25,8 @@ export type StoreRequest<T> = {
   readonly isChange: boolean;
   readonly takesSpace: boolean;
   readonly apply: () => T;
+  /** Cuts off an upload whose bytes are still being sent. */
+  readonly signal?: AbortSignal | undefined;
   /** The store's error for a missing answer, a missing permission or a lack of space. */
   readonly error: (kind: "lost" | "denied" | "full") => Error;
 };
@@ -141,7 +143,8 @@ export class Nemesis {
   }
 
   /** Carries a request to the store, where it takes effect even if its sender has died. */
-  send<T>({ label, paths, isChange, takesSpace, apply, error }: StoreRequest<T>): Promise<T> {
+  send<T>(request: StoreRequest<T>): Promise<T> {
+    const { label, paths, isChange, takesSpace, apply, error, signal } = request;
     const { current: sender, harness, timing, scheduler } = machine();
     const due = this.#due(isChange);
     const lasting = (kind: FaultKind) => due.find((fault) => fault.kind === kind)?.durationMs ?? 0;
@@ -158,7 +161,15 @@ export class Nemesis {
       if (isOn("rejection") && isChange) return fail(error("denied"));
       if (isOn("fullStore") && takesSpace) return fail(error("full"));
       if (lasting("lateRequest") > 0) fail(error("lost"));
+      const latencyMs = this.latencyMsOf(request);
+      const sentMs = performance.now() + latencyMs;
+      let isCutOff = false;
+      signal?.addEventListener("abort", () => {
+        isCutOff = performance.now() < sentMs;
+        if (isCutOff) fail(error("lost"));
+      });
       const arrive = () => {
+        if (isCutOff) return;
         this.#windows.checked(sender, paths);
         try {
           const isOrphan =
@@ -175,12 +186,7 @@ export class Nemesis {
         }
       };
       const delayMs = timing.skewed(0.2, 5) + lasting("slowRequest") + lasting("lateRequest");
-      machine().after(
-        delayMs + this.storeDelayMs + this.latencyMsOf({ label, takesSpace }),
-        "request",
-        arrive,
-        harness,
-      );
+      machine().after(delayMs + this.storeDelayMs + latencyMs, "request", arrive, harness);
     });
   }
 }

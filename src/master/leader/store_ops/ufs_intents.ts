@@ -15,6 +15,7 @@ import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
+import { PUT_LEASE_MS } from "../../../common/staging.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
@@ -46,6 +47,8 @@ const ATTEMPTS_LONG = 8;
 const SILENCES_MAX = 4;
 /** Maximum number of outcomes in one journal entry. */
 const OUTCOMES_MAX = 1000;
+/** A worker's lease, and time for the store to finish a request whose last byte it has. */
+const PUT_ENDED_MS = PUT_LEASE_MS + 1000;
 
 type Parts = LeaderParts & {
   readonly stagedOf: NonNullable<Attempt["stagedOf"]>;
@@ -79,6 +82,8 @@ type Pending = {
   /** How often an administrator has dropped it. */
   drops: number;
   mayBeDone: boolean;
+  /** Until then a worker may be sending a PUT whose answer this leader will not get. */
+  leasedUntilMs: number;
   /** It holds a command, and no request that changes the store has been sent for it. */
   isWithdrawable: boolean;
 };
@@ -374,6 +379,7 @@ export class UfsIntents {
       retry: null,
       drops: 0,
       mayBeDone,
+      leasedUntilMs: mayBeDone ? this.#leaseEndOf(row.action) : -Infinity,
       isWithdrawable: row.held !== undefined && !mayBeDone,
     };
     this.#pending.set(id, pending);
@@ -383,6 +389,13 @@ export class UfsIntents {
   #laneOf(action: IntentAction, mountId: number | null): string | null {
     if (action.kind !== "commitFile") return `${mountId}`;
     return this.#parts.stagedOf(action)?.kind === "held" ? null : `${mountId} persists`;
+  }
+
+  #leaseEndOf(action: IntentAction): number {
+    const { ufs, world } = this.#parts;
+    if (action.kind !== "commitFile" || action.tempUfsPath === null) return -Infinity;
+    const isBucket = storeIfUsable(ufs, action.ufsPath)?.capabilities.objects !== undefined;
+    return isBucket ? world.clock.monotonicMs() + PUT_ENDED_MS : -Infinity;
   }
 
   #forget(pending: Pending): void {
@@ -422,7 +435,7 @@ export class UfsIntents {
     invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
     this.#running.set(lane, (this.#running.get(lane) ?? 0) + 1);
-    const result = await this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
+    const result = await this.#outcomeOf(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
     const runningCount = this.#running.get(lane) ?? 0;
     invariant(runningCount > 0, "an attempt is counted while it runs");
@@ -434,6 +447,22 @@ export class UfsIntents {
     // Only an attempt that knows of a drop can settle it.
     if (pending.drops > drops) this.hurry(pending.id);
     this.#pump();
+  }
+
+  /** A refusal frees the path, so it counts only if no worker could still store the object. */
+  async #outcomeOf(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
+    const { clock, timers } = this.#parts.world;
+    const { signal } = this.#leadership;
+    const isLeased = clock.monotonicMs() < pending.leasedUntilMs;
+    const outcome = await this.#attempt(pending, isNew);
+    if (!isLeased || outcome.refusal === null || signal.aborted) return outcome;
+    await new Promise<void>((resolve) => {
+      pending.retry = timers.after(
+        Math.max(0, pending.leasedUntilMs - clock.monotonicMs()),
+        resolve,
+      );
+    });
+    return this.#attempt(pending, false);
   }
 
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
@@ -487,6 +516,7 @@ export class UfsIntents {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
     invariant(pending.state === "running", "only a running intent fails");
+    if (pending.lane === null) pending.leasedUntilMs = this.#leaseEndOf(action);
     const mayBeMoved = action.kind === "move" && !pending.isWithdrawable;
     const mayDrop = pending.drops >= (mayBeMoved ? 2 : 1);
     const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;

@@ -47,7 +47,7 @@ const commandOf = (name: string) =>
     }
   };
 
-async function transmit(command: string, input: Input) {
+async function transmit(command: string, input: Input, signal?: AbortSignal) {
   invariant(endpoint !== null, "a bucket is served");
   const { bucket, nemesis } = endpoint;
   const sent = input.Body === undefined ? input : { ...input, Body: Buffer.from(input.Body) };
@@ -67,6 +67,7 @@ async function transmit(command: string, input: Input) {
     isChange: !/^(Get|Head|List)/.test(command),
     apply: () => bucket.execute(command, sent),
     takesSpace: /^(Put|Copy|Upload)/.test(command),
+    signal: command === "PutObject" ? signal : undefined,
     error: (kind) => ERRORS[kind](),
   });
   return { output, response: { headers: {} } };
@@ -80,8 +81,13 @@ class S3Client {
     this.config = config;
   }
 
-  async send({ name, input, middlewareStack }: InstanceType<ReturnType<typeof commandOf>>) {
-    const once = middlewareStack.around("deserialize", name, (args) => transmit(name, args.input));
+  async send(
+    { name, input, middlewareStack }: InstanceType<ReturnType<typeof commandOf>>,
+    { abortSignal }: { abortSignal?: AbortSignal } = {},
+  ) {
+    const once = middlewareStack.around("deserialize", name, (args) =>
+      transmit(name, args.input, abortSignal),
+    );
     const retrying: Handler = async (args) => {
       for (let attempt = 1; ; attempt++)
         try {

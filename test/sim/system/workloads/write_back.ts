@@ -33,6 +33,8 @@ const WRITING = O_WRONLY | O_CREAT | O_TRUNC;
 const FAULTS = ["killLeader", "killWorker", "resetLeader", "lostReply", "outage"] as const;
 /** Enough for a mount to stream the file. */
 const STREAMED_CELLS = 20;
+/** Longer than the lease of a worker's PUT. */
+const SLOW_UPLOAD_MS = 10_000;
 
 export class WriteBack implements Workload {
   readonly steps: Steps = {
@@ -40,6 +42,7 @@ export class WriteBack implements Workload {
     conflict: [4, () => this.#conflict()],
     renameDuringUpload: [1, () => this.#renameDuringUpload()],
     cutOffWorker: [1, () => this.#cutOffWorker()],
+    deleteDuringUpload: [2, () => this.#deleteDuringUpload()],
     emptyInbox: [1, () => this.#emptyInbox()],
   };
   readonly #context: Context;
@@ -208,6 +211,22 @@ export class WriteBack implements Workload {
     await this.#library.rename(from, to);
     await this.#untilStored(`${to}/shard`, content);
     assert.equal(this.#stored(`${from}/shard`), ABSENT);
+  }
+
+  /** The worker may not learn that the leader has given its upload up. */
+  async #deleteDuringUpload(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    if (dice.setup.store !== "bucket") return;
+    const [path, content] = [this.#newPath(), dice.version([1])];
+    cluster.slowDown(new RegExp(`${path.slice(1)}\\b`), SLOW_UPLOAD_MS);
+    await this.#files.writeFile(path, bytesOf(content), { writeType: "ASYNC_THROUGH" });
+    await sleep(1500 + dice.below(2000));
+    if (dice.chance(0.25)) return this.#untilStored(path, content);
+    cluster.isolateWorkers(SLOW_UPLOAD_MS);
+    await withFault(this.#context, ["killLeader", "resetLeader"]);
+    await this.#files.delete(path);
+    await sleep(SLOW_UPLOAD_MS);
+    assert.equal(this.#stored(path), ABSENT, "a deleted file has come back");
   }
 
   async #cutOffWorker(): Promise<void> {
