@@ -363,6 +363,7 @@ export class MasterClient {
           lastBlockLength: options.lastBlock?.lengthBytes,
           lastBlockWorkerId: options.lastBlockWorkerId ?? undefined,
           writtenLength: options.writtenBytes,
+          revision: options.revision,
           newPath: publication.path,
           isOverwrite: publication.isOverwrite,
           seen: ifUnchanged.flatMap((one) => seenOf(one).seen ?? []),

@@ -88,6 +88,8 @@ export type CompleteFileOptions = {
   readonly lastBlockWorkerId?: bigint | null;
   /** The masters refuse a file whose blocks do not add up to it. */
   readonly writtenBytes?: number;
+  /** That of the writer's amendment, or 0. A file with another one is refused. */
+  readonly revision?: number;
   readonly publication?: Publication;
 };
 

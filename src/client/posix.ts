@@ -95,9 +95,9 @@ export class Posix {
     attributes: PosixAttributes,
     options: CallOptions = {},
   ): Promise<FileStatus> {
-    const { mode, owner, group } = checked(attributes);
+    const { mode, owner, group, madeMs } = checked(attributes);
     const [atime, mtime] = [attributes.atime, attributes.mtime].map(timeToWire);
-    const request = { path: parsePath(path), mode, owner, group, atime, mtime };
+    const request = { path: parsePath(path), mode, owner, group, atime, mtime, madeMs };
     return statusOf(this.#master.operation(SetAttributes, request, signalOf(options)));
   }
 }

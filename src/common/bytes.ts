@@ -202,6 +202,13 @@ export class ByteReader {
     return at;
   }
 
+  /** Reads the next byte only if it has this value. */
+  accept(byte: number): boolean {
+    const isNext = this.#at < this.#end && this.#bytes[this.#at] === byte;
+    if (isNext) this.#at += 1;
+    return isNext;
+  }
+
   u8(): number {
     return this.#bytes[this.#advance(1)] as number;
   }

@@ -140,6 +140,29 @@ export function union<const V extends Record<string, readonly [number, Codec<unk
   };
 }
 
+/**
+ * Adds an optional field to a struct whose format is released: `[marker, field] struct`.
+ * @param marker a byte with which the struct never begins
+ */
+export function extended<T extends object, const N extends string, F>(
+  base: Codec<T>,
+  marker: number,
+  name: N,
+  field: Codec<F>,
+): Codec<T & { readonly [K in N]?: F }> {
+  return {
+    write(w, value) {
+      const added: F | undefined = value[name];
+      if (added !== undefined) {
+        w.u8(marker);
+        field.write(w, added);
+      }
+      base.write(w, value);
+    },
+    read: (r) => (r.accept(marker) ? { [name]: field.read(r), ...base.read(r) } : base.read(r)),
+  };
+}
+
 /** Reused, since its memory costs more than most encodings. Null while it is in use. */
 let idleWriter: ByteWriter | null = null;
 const IDLE_WRITER_BYTES_MAX = 64 * 1024;

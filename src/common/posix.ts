@@ -35,6 +35,12 @@ export type PosixFacts = {
   readonly ctime: Instant;
 };
 
+export const ATTRIBUTE_NAMES = ["mode", "owner", "group", "atime", "mtime"] as const;
+export type AttributeName = (typeof ATTRIBUTE_NAMES)[number];
+/** When each attribute was set, by the leader's clock. */
+export type AttributeTimes = Readonly<Record<AttributeName, number>>;
+export const NEVER_SET: AttributeTimes = { mode: 0, owner: 0, group: 0, atime: 0, mtime: 0 };
+
 /** Attributes that are left out do not change. "now" is the time of the masters. */
 export type PosixAttributes = {
   /** Up to 0o7777. */
@@ -43,6 +49,8 @@ export type PosixAttributes = {
   readonly group?: string | undefined;
   readonly atime?: Instant | "now" | undefined;
   readonly mtime?: Instant | "now" | undefined;
+  /** For changes that the writer of a new file has deferred: later ones stay. */
+  readonly madeMs?: AttributeTimes | undefined;
 };
 
 /** The same with fixed times. */

@@ -137,6 +137,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CompleteFilePOptions 1023 ttl optional int64 -",
   "field alluxio.grpc.file.CompleteFilePOptions 1024 returns_status optional bool -",
   "field alluxio.grpc.file.CompleteFilePOptions 1025 attributes optional rockpool.posix.NewAttributes -",
+  "field alluxio.grpc.file.CompleteFilePOptions 1026 revision optional int32 -",
   "field alluxio.grpc.file.CompleteFilePResponse 1020 file_info optional alluxio.grpc.file.FileInfo -",
   "field alluxio.grpc.file.CreateFilePOptions 1000 takes_block optional bool -",
   "field alluxio.grpc.file.CreateFilePResponse 1000 block_id optional int64 -",

@@ -172,9 +172,9 @@ function retryMsOf({ patience }: ClientContext, { status }: RockpoolError): numb
 /**
  * Writes the blocks of a patch that the publication of an open file commits.
  * @param written gets them in place of their bases
- * @returns false when the masters cannot do that
+ * @returns its revision; 0 when the masters cannot do that
  */
-export async function amend(edit: Derivation, written: WrittenBlocks): Promise<boolean> {
+export async function amend(edit: Derivation, written: WrittenBlocks): Promise<number> {
   const { context, file, change, signal } = edit;
   const request = { ...change, fileId: file.id, ranges: rangesOf(change, file.blockSizeBytes) };
   let failingSinceMs: number | undefined;
@@ -183,13 +183,13 @@ export async function amend(edit: Derivation, written: WrittenBlocks): Promise<b
       const isUnable = isRockpoolError(error, "UNIMPLEMENTED") || hasReason(error, "NOT_EDITABLE");
       if (!isUnable || attempt > 1) throw error;
     });
-    if (grant === undefined) return false;
+    if (grant === undefined) return 0;
     try {
       const holders = new Map<bigint, WorkerNetAddress>();
       for (const block of grant.blocks) holders.set(block.id, await deriveBlock(edit, block));
       written.remove(new Set(grant.blocks.flatMap(({ base }) => base?.blockId ?? [])));
       for (const [id, holder] of holders) written.add(id, holder);
-      return true;
+      return grant.revision;
     } catch (error) {
       failingSinceMs ??= performance.now();
       const retryMs = isRockpoolError(error) ? retryMsOf(context, error) : 0;

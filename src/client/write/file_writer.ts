@@ -76,6 +76,8 @@ export class FileWriter {
   /** Length for which quotas have room, as far as is known. */
   #roomBytes: number;
   #blockCount = 0;
+  /** That of the amendment. */
+  #revision = 0;
   /** The block that came with the file, until it is used. */
   #firstBlockId: bigint | null;
   /** Whether the masters take the last block together with the completion. */
@@ -245,7 +247,8 @@ export class FileWriter {
       mayOverflow: this.#mayOverflow,
       signal: this.#cancelled.signal,
     };
-    if (!(await amend(derivation, this.#written))) return false;
+    this.#revision = await amend(derivation, this.#written);
+    if (this.#revision === 0) return false;
     await this.requireBlocks(); // a worker may have died during a long amendment
     return true;
   }
@@ -262,6 +265,7 @@ export class FileWriter {
       lastBlock: this.#lastBlock,
       lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? null,
       writtenBytes: this.#lengthBytes,
+      revision: this.#revision,
       publication,
     };
     const status = await this.#context.master.completeFile(

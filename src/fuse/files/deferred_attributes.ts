@@ -1,13 +1,20 @@
 /**
  * Times, mode and owner that a program sets on the new file that it is writing travel with that
  * file's commit. Until then the masters enforce the former ones. So a change is deferred only if it
- * takes no right from other users, and if the masters are known to accept it.
+ * takes no right from other users, and if the masters are known to accept it. Each carries its
+ * time, so that it does not undo a later change by others.
  * @module
  */
 import { isDeepStrictEqual } from "node:util";
 import type { FileStatus } from "../../client/file_status.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { instantOf, type NewAttributes, type PosixAttributes } from "../../common/posix.ts";
+import {
+  ATTRIBUTE_NAMES,
+  instantOf,
+  NEVER_SET,
+  type NewAttributes,
+  type PosixAttributes,
+} from "../../common/posix.ts";
 import type { Identity } from "../host/identities.ts";
 
 const OF_OTHERS = 0o077;
@@ -38,7 +45,22 @@ export class Deferrals {
   }
 }
 
-export function merged(change: PosixAttributes, earlier: NewAttributes = {}): NewAttributes {
+/** @param leaderMs the leader's clock, or a little less */
+export function withDeferred(
+  earlier: NewAttributes | undefined,
+  change: PosixAttributes,
+  leaderMs: number,
+): NewAttributes {
+  const madeMs = { ...(earlier?.madeMs ?? NEVER_SET) };
+  for (const name of ATTRIBUTE_NAMES) if (change[name] !== undefined) madeMs[name] = leaderMs;
+  return { madeMs, ...merged(change, earlier) };
+}
+
+export function changedMsOf({ ctime }: FileStatus): number {
+  return ctime.seconds * 1000 + Math.round(ctime.nanoseconds / 1e6);
+}
+
+function merged(change: PosixAttributes, earlier: NewAttributes = {}): NewAttributes {
   const fixed = (time: PosixAttributes["mtime"]) => (time === "now" ? instantOf(Date.now()) : time);
   return {
     mode: change.mode ?? earlier.mode,

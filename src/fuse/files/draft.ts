@@ -17,10 +17,10 @@ import type { FileStatus } from "../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../client/file_system.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
-import { hasReason, isRockpoolError } from "../../common/errors.ts";
+import { hasReason, ignoring, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
-import { instantOf, type NewAttributes } from "../../common/posix.ts";
+import { instantOf, type NewAttributes, type PosixAttributes } from "../../common/posix.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
@@ -28,7 +28,7 @@ import { SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft } from "../recovery/rows.ts";
-import { hasAttributes } from "./deferred_attributes.ts";
+import { changedMsOf, hasAttributes, withDeferred } from "./deferred_attributes.ts";
 import type { Spool } from "./scratch.ts";
 import { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
@@ -67,6 +67,7 @@ export class Draft {
   readonly #view: View;
   readonly #spool: Spool;
   readonly #node: Node;
+  readonly #begunMs = performance.now();
   #upload: Upload | null;
   /** The session of the locks under which it was written. */
   #fence: bigint | undefined;
@@ -110,6 +111,14 @@ export class Draft {
     this.modified = instantOf(Date.now());
     if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
     this.#fence ??= this.#view.cluster.fenceOf(writer);
+  }
+
+  /** @param known the latest status, whose changes have come before this one */
+  defer(change: PosixAttributes, known: FileStatus): void {
+    invariant(this.#upload?.isNamed === true, "only a new file has deferred attributes");
+    const leaderMs =
+      changedMsOf(this.#upload.status) + Math.floor(performance.now() - this.#begunMs);
+    this.attributes = withDeferred(this.attributes, change, Math.max(leaderMs, changedMsOf(known)));
   }
 
   async truncate(lengthBytes: number): Promise<void> {
@@ -179,6 +188,9 @@ export class Draft {
 
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
+    // Its publication takes none, and the masters order only those that reach an open file.
+    if (this.isNew && this.#upload?.isWriteThrough)
+      await this.sendAttributes(base).catch(ignoring());
     const { status, isMerged } = await this.#commitContent(base, options);
     return { status: await this.sendAttributes(status), isMerged };
   }

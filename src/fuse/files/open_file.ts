@@ -21,7 +21,6 @@ import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
-import { merged } from "./deferred_attributes.ts";
 import { Draft } from "./draft.ts";
 import type { ReadBudgets } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
@@ -362,7 +361,7 @@ export class OpenFile implements OpenVersion {
     return this.inTurn(async () => {
       const draft = this.#draft;
       if (draft?.isNew !== true || draft.author.key !== key) return false;
-      draft.attributes = merged(change, draft.attributes);
+      draft.defer(change, this.status);
       return true;
     });
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FileStatus } from "../../client/file_status.ts";
+import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { CreateFileOptions, FileSystem, Patch } from "../../client/file_system.ts";
 import type { Publication } from "../../client/master_options.ts";
 import type { Guard } from "../../client/session/guard.ts";
@@ -45,6 +45,10 @@ export class Upload {
   /** At the creation. */
   get status(): FileStatus {
     return this.#out.status;
+  }
+
+  get isWriteThrough(): boolean {
+    return storesInUfs(this.#out.writeType);
   }
 
   /** @param bytes are copied before this returns its promise */

@@ -101,7 +101,7 @@ import {
   filePersisted,
   initializeNamespace,
 } from "./under_store_facts.ts";
-import { amendFile, checkAmendFile } from "./writes/amend.ts";
+import { amendFile, checkAmendFile, checkUnamended } from "./writes/amend.ts";
 import {
   checkLease,
   checkOpenFile,
@@ -157,7 +157,8 @@ function unchecked<C>(apply: Change<C>): Handler<C> {
 const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   abortEdit: planned(checkPendingEdit, abortEdit),
   addBlock: planned(
-    (context, command) => checkMayGrow(context, checkLease(context, command).file, command),
+    (context, command) =>
+      checkMayGrow(context, checkUnamended(checkLease(context, command).file), command),
     newBlock,
   ),
   addToken: checked(checkAddToken, addToken),

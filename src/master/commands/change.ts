@@ -44,6 +44,7 @@ import {
 } from "./context.ts";
 import { putInUfs, toBePersisted } from "./create.ts";
 import { attributesChanged, keepingMtime, statusChanged } from "./posix/attributes.ts";
+import { withSetTimes } from "./posix/deferred_changes.ts";
 import { checkRemove, detach } from "./remove.ts";
 import { renameAhead } from "./replay/ahead_of_store.ts";
 
@@ -272,7 +273,7 @@ export function setAttribute(
     };
     // Only `setPosixAttributes` checks whether a program may keep its privileges.
     const isGuarded = (owner ?? group ?? mode) !== null && after.kind === "file";
-    const changed = isGuarded ? withSpecialBits(after, 0) : after;
+    const changed = isGuarded ? withSetTimes(context, withSpecialBits(after, 0), command) : after;
     editor.put(changed);
     intentIds.push(...attributesChanged(context, changed));
     if (after.isPinned !== before.isPinned) editor.notePin(after);

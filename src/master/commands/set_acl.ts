@@ -18,6 +18,7 @@ import {
   ufsPathOf,
 } from "./context.ts";
 import { attributesChanged } from "./posix/attributes.ts";
+import { withSetTimes } from "./posix/deferred_changes.ts";
 
 type AclChange = Pick<CommandOf<"setAcl">, "action" | "entries">;
 
@@ -80,7 +81,7 @@ export function setAcl(context: ChangeContext, inodes: AclPlan): Outcome {
   for (const after of inodes) {
     const { id, mode, isInUfs } = after;
     const hasNewMode = mode !== editor.view.existing(id).mode;
-    editor.put(after);
+    editor.put(withSetTimes(context, after, { mode }));
     intentIds.push(...attributesChanged(context, after));
     if (!isInUfs || !hasNewMode) continue;
     // The under store has only modes, no ACLs.

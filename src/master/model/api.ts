@@ -235,6 +235,8 @@ export type CompleteFileOptions = {
   readonly createOperation?: OperationId;
   /** The length of the file by its client's count. Needs the call's `writtenFileId`. */
   readonly writtenBytes?: number;
+  /** That of the writer's amendment, or 0. A file with another one is refused. */
+  readonly revision?: number;
 };
 
 export type StatusOptions = {

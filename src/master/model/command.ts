@@ -17,6 +17,7 @@ import {
   type Codec,
   decode,
   encode,
+  extended,
   i64,
   int,
   list,
@@ -35,7 +36,7 @@ import type { Path } from "../../common/path.ts";
 import { stagedReference } from "../../common/staging.ts";
 import { aclAction, aclEntry } from "./acl.ts";
 import { loadJob } from "./load_job.ts";
-import { newTime, special } from "./posix/codecs.ts";
+import { attributeTimes, newTime, special } from "./posix/codecs.ts";
 import { fileLock, type Guard, guard } from "./session.ts";
 import { holder, placement, writeType } from "./write_commands.ts";
 
@@ -193,7 +194,7 @@ const opening = struct({
   stagingKey: text,
 });
 
-const publication = struct({
+const plainPublication = struct({
   fileId: inodeId,
   path,
   /** Null: the path of its lease. */
@@ -213,6 +214,9 @@ const publication = struct({
   mode: nullable(uint),
   ttlMs: nullable(int),
 });
+
+/** Since rules 14 it may name the amendment that the file must have, or 0. No file has the id 0. */
+const publication = extended(plainPublication, 0, "revision", int);
 
 const posixAttributes = {
   owner: nullable(text),
@@ -511,7 +515,7 @@ const command = union({
   publishWithAttributes: [
     69,
     struct({
-      attributes: struct(posixAttributes),
+      attributes: extended(struct(posixAttributes), 2, "madeMs", attributeTimes),
       isDeferred: bool,
       change: union({ publishFile: [62, publication] }),
     }),
@@ -538,7 +542,11 @@ const command = union({
   handOver: [89, twoPaths],
   /** Creates a symbolic link, which `persists` queues for the store, or another special file. */
   makeSpecial: [90, struct({ path, special, mode: uint, persists: bool, ttlMs: int, ttlAction })],
-  setPosixAttributes: [91, struct({ path, ...posixAttributes })],
+  /** For `madeMs`, since rules 14, see commands/posix/deferred_changes.ts. No path is empty. */
+  setPosixAttributes: [
+    91,
+    extended(struct({ path, ...posixAttributes }), 0, "madeMs", attributeTimes),
+  ],
 });
 export type Command = ValueOf<typeof command>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { kind: K }>;

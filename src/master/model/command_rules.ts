@@ -85,7 +85,9 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
 };
 
 export function minimumRules(command: Command): number {
-  if ("replacesDirectory" in innerOf(command)) return 12;
+  const inner = innerOf(command);
+  if ("madeMs" in inner || (inner.kind === "publishFile" && "revision" in inner)) return 14;
+  if ("replacesDirectory" in inner) return 12;
   const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 11 : 0;
   return Math.max(MINIMUM_RULES[command.kind], ofFields);
 }

@@ -11,7 +11,7 @@ import { DecodeError } from "../../common/bytes.ts";
 import { bool, type Codec, list, struct, uint, type ValueOf } from "../../common/codec.ts";
 import { inodeId } from "./command.ts";
 import { editState, layout } from "./edits/edit_state.ts";
-import { instant, special } from "./posix/codecs.ts";
+import { attributeTimes, instant, special } from "./posix/codecs.ts";
 
 const FIELDS = {
   /** The identity that all versions of a file share. Left out: the inode's own id. */
@@ -41,6 +41,8 @@ const FIELDS = {
   copied: [9, list(struct({ layout, nameIds: list(inodeId) }))],
   /** See commands/store_ops/emptied_directories.ts. */
   isInUse: [10, bool],
+  /** See commands/posix/deferred_changes.ts. */
+  setMs: [19, attributeTimes],
 } as const;
 
 type Name = keyof typeof FIELDS;

@@ -150,6 +150,21 @@ keepsCommand(
   },
   "0105000175000045010175000180030000013effffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
 );
+keepsCommand(
+  { revision: 1, ...publish },
+  "010500017500003e0002ffffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
+);
+const madeMs = { mode: 1, owner: 2, group: 3, atime: 4, mtime: 5 };
+const deferred = { owner: null, group: null, mode: 0o600, atime: null, mtime: null, madeMs };
+keepsCommand(
+  { kind: "setPosixAttributes", path, ...deferred },
+  "010500017500005b000102030405022f6600000180030000",
+);
+keepsCommand(
+  { kind: "publishWithAttributes", attributes: deferred, isDeferred: true, change: publish },
+  "010500017500004502010203040500000180030000013effffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
+);
+keeps("the times of attributes", row(inodeExtras), { setMs: madeMs }, "0113010203040500");
 keeps("a directory in use", row(inodeExtras), { isInUse: true }, "010a0100");
 
 test("a receipt keeps its text, and a damaged one is refused", () => {

@@ -290,6 +290,7 @@ function finishOf(options: CompleteFilePOptions | undefined): Partial<CompleteFi
       : { lastBlock: { blockId, lengthBytes: blockLengthFromWire(blockId, lastBlockLength) } }),
     ...(newPath === undefined ? {} : { place: { path: parsePath(newPath), isOverwrite } }),
     ...(options?.writtenLength === undefined ? {} : { writtenBytes: options.writtenLength }),
+    ...(options?.revision !== undefined && { revision: options.revision }),
     ...(createOperation !== null && { createOperation }),
     ...(options?.seen.length ? { seen: options.seen.map(seenFromWire) } : {}),
     ...(options?.xattr.size ? { xattr: xattrFromWire(options.xattr) } : {}),

@@ -13,7 +13,7 @@ import type { Call, FileInfo } from "../model/api.ts";
 import type { Special } from "../model/posix/codecs.ts";
 import { isThrough, ttlOf } from "./file_system.ts";
 import { callOf, leaderChange, type MasterServicePorts } from "./ports.ts";
-import { fileInfoToWire, instantFromWire } from "./wire_codec.ts";
+import { fileInfoToWire, instantFromWire, timesFromWire } from "./wire_codec.ts";
 
 const MODE_BITS = 0o7777;
 
@@ -40,6 +40,7 @@ export function posixService(ports: MasterServicePorts): ServiceTable {
           group: request.group,
           atime: timeOf(request.atime),
           mtime: timeOf(request.mtime),
+          madeMs: timesFromWire(request.madeMs),
         };
         return answer(await ports.posix.setAttributes(call, parsePath(request.path), attributes));
       }),

@@ -13,7 +13,7 @@ import type { TtlAction, WorkerNetAddress } from "../../common/file_facts.ts";
 import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../common/ids.ts";
 import { XATTR_BYTES_MAX } from "../../common/limits.ts";
 import { parsePath } from "../../common/path.ts";
-import type { Instant, NewAttributes } from "../../common/posix.ts";
+import type { AttributeTimes, Instant, NewAttributes } from "../../common/posix.ts";
 import { serialOf } from "../../common/revisions.ts";
 import type { WorkerInfoInit } from "../../proto/gen/block_master.ts";
 import type * as wire from "../../proto/gen/common.ts";
@@ -359,9 +359,19 @@ export function instantFromWire(instant: Instant): Instant {
   );
 }
 
+export function timesFromWire(times: AttributeTimes | undefined): AttributeTimes | undefined {
+  if (Object.values(times ?? {}).every((ms) => Number.isSafeInteger(ms) && ms >= 0)) return times;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `Bad times of changes: ${JSON.stringify(times)}`,
+    "Give milliseconds since 1970",
+  );
+}
+
 export function attributesFromWire({ mode, atime, mtime, ...names }: NewAttributes): NewAttributes {
   return {
     ...names,
+    madeMs: timesFromWire(names.madeMs),
     mode: mode && mode & 0o7777,
     atime: atime && instantFromWire(atime),
     mtime: mtime && instantFromWire(mtime),

@@ -202,6 +202,11 @@ export class SimulatedCluster implements Target {
     return mountKernel(await this.#connectMount(login), this.#mountOptions(login));
   }
 
+  async mountWith(writeType: Setup["mountWriteType"], spoolBytes: number): Promise<Kernel> {
+    const files = await this.#connectMount({ writeType });
+    return mountKernel(files, { ...this.#mountOptions(this.#login), spoolBytes });
+  }
+
   /** A further mount in a process of its own. */
   recoveringMount(host: string): Promise<RecoveringMount> {
     const connect = () => this.#connectMount({ ...this.#login, instanceId: host });
@@ -210,7 +215,7 @@ export class SimulatedCluster implements Target {
 
   #connectMount(options: Partial<ConnectOptions>): Promise<FileSystem> {
     const writeType = this.#setup.mountWriteType;
-    return this.connect({ ...options, writeType, comparesWithStore: false, via: "mount" });
+    return this.connect({ writeType, ...options, comparesWithStore: false, via: "mount" });
   }
 
   #mountOptions({ user }: Login) {

@@ -32,6 +32,7 @@ import {
   ufsPathOf,
   walkToExisting,
 } from "../context.ts";
+import { withoutSuperseded, withSetTimes } from "./deferred_changes.ts";
 
 type Change = CommandOf<"setPosixAttributes">;
 
@@ -41,9 +42,10 @@ const mayUseGroup = ({ isSuperuser, groups }: Principal, group: string) =>
 
 export function checkSetPosixAttributes(context: CheckContext, change: Change): Inode {
   const { principal } = context;
-  const { path, owner, group, mode, atime, mtime } = change;
+  const { path } = change;
   const walk = walkToExisting(context, path);
   const inode = lastOf(walk);
+  const { owner, group, mode, atime, mtime } = withoutSuperseded(inode, change);
   context.mounts.checkWritable(path);
   if (principal.isSuperuser) return inode;
   if (owner !== null && owner !== inode.owner)
@@ -69,11 +71,12 @@ function isDoneByWrite(principal: Principal, inode: Inode, mode: number): boolea
   return onlyClears && inode.kind === "file" && mayAccess(principal, inode, WRITE);
 }
 
-export function setPosixAttributes(context: ChangeContext, before: Inode, change: Change): Outcome {
+export function setPosixAttributes(context: ChangeContext, before: Inode, given: Change): Outcome {
+  const change = withoutSuperseded(before, given);
   const { editor, principal, timeMs } = context;
   const owner = change.owner ?? before.owner;
   const group = change.group ?? before.group;
-  let inode: Inode = { ...before, owner, group };
+  let inode = withSetTimes(context, { ...before, owner, group }, change);
   if ((change.owner ?? change.group) !== null) inode = withoutPrivileges(inode);
   if (change.mode !== null) {
     const mode = change.mode & 0o777;

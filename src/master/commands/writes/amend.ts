@@ -58,6 +58,23 @@ export function amendFile({ editor }: ChangeContext, { file, pending }: EditPlan
   return { value: { kind: "edit", fileId: file.id, revision }, intentIds: [] };
 }
 
+/** An amendment fixes the file's blocks. @returns the file */
+export function checkUnamended(file: FileInode): FileInode {
+  if (!file.extras?.edits?.pending) return file;
+  throw invalid(`${file.name} takes no blocks after its amendment`, "Write the file again");
+}
+
+/** Only the author of an amendment knows that its blocks are written. */
+export function checkRevision(file: FileInode, { path, revision }: CommandOf<"publishFile">): void {
+  const pending = file.extras?.edits?.pending?.layout.revision ?? 0;
+  if (revision === undefined || revision === pending) return;
+  throw new RockpoolError(
+    "ABORTED",
+    `${path} was amended by another client`,
+    "Write the file again",
+  );
+}
+
 /** Commits the amendment of a file that has just been completed. */
 export function commitAmendment({ editor }: ChangeContext, { file, pending }: EditPlan): FileInode {
   const next = atLayout(file, pending.layout);

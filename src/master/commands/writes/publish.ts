@@ -43,7 +43,7 @@ import { releaseNames, renewNames } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";
 import { distrust } from "../unlink.ts";
 import { checkXattrSize } from "../xattr.ts";
-import { commitAmendment } from "./amend.ts";
+import { checkRevision, commitAmendment } from "./amend.ts";
 import { checkLease, checkTarget, storedParents } from "./open.ts";
 
 type Publish = CommandOf<"publishFile">;
@@ -68,6 +68,7 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
     target === path && (lease.placement === "named" || lease.placement === "shadow");
   // Claiming stored bytes without having staged them would give a user those of another.
   const mayClaim = isInPlace && context.principal.isSuperuser;
+  checkRevision(file, command);
   const isAmended = file.extras?.edits !== undefined;
   if (ufsLengthBytes !== null && (isAmended || (command.staged === null && !mayClaim)))
     throw notStaged(target, ufsLengthBytes);
@@ -146,9 +147,9 @@ function inheriting({ placement, shadowed }: Lease, old: Inode, file: FileInode)
 }
 
 function asNextVersion(old: Inode, file: FileInode): FileInode {
-  const { specialBits, atime } = old.extras ?? {};
+  const { specialBits, atime, setMs } = old.extras ?? {};
   return {
-    ...withExtras(file, { nodeId: nodeIdOf(old), specialBits, atime }),
+    ...withExtras(file, { nodeId: nodeIdOf(old), specialBits, atime, setMs }),
     accessedMs: old.accessedMs,
     createdMs: old.createdMs || file.createdMs,
     owner: old.owner,

@@ -301,7 +301,10 @@ export class FileWrites {
     if (renewal !== null) renewal.staged = receipt?.staged ?? null;
     try {
       const now = this.#openFile(lease.fileId)?.path ?? path;
-      const command = publishCommand(lease, now, options, receipt);
+      const plain = publishCommand(lease, now, options, receipt);
+      const revision = lease.holder.isPathOnly ? 0 : options.revision;
+      const command =
+        revision === undefined || state.view.rules() < 14 ? plain : { revision, ...plain };
       const { value } = await this.#publish(call, lease, command, options.attributes);
       if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
@@ -399,7 +402,10 @@ export class FileWrites {
     const { state, proposer } = this.#parts;
     const plain = this.#deferring(change);
     if (given === undefined || state.view.rules() < 14) return plain;
-    const [attributes, isDeferred] = [attributeFieldsOf(given), plain !== change];
+    const [attributes, isDeferred] = [
+      attributeFieldsOf(given, state.view.rules()),
+      plain !== change,
+    ];
     const command = { kind: "publishWithAttributes", change, attributes, isDeferred } as const;
     return proposer.isValid(principal, command) ? command : plain;
   }

@@ -116,7 +116,10 @@ export function posixFactsOf(inode: Inode): PosixFacts | undefined {
 }
 
 /** The fields of a command that sets attributes. */
-export function attributeFieldsOf({ mode, owner, group, atime, mtime }: PosixAttributes) {
+export function attributeFieldsOf(
+  { mode, owner, group, atime, mtime, madeMs }: PosixAttributes,
+  rules: number,
+) {
   const newTime = (time: PosixAttributes["mtime"]) =>
     time === undefined ? null : { instant: time === "now" ? null : time };
   return {
@@ -125,5 +128,6 @@ export function attributeFieldsOf({ mode, owner, group, atime, mtime }: PosixAtt
     group: group ?? null,
     atime: newTime(atime),
     mtime: newTime(mtime),
+    ...(rules >= 14 && madeMs && { madeMs }),
   };
 }

@@ -9,6 +9,14 @@ export const instant = struct({ seconds: int, nanoseconds: uint });
 /** Null leaves a time unchanged; a null `instant` sets it to that of the entry. */
 export const newTime = nullable(struct({ instant: nullable(instant) }));
 
+export const attributeTimes = struct({
+  mode: uint,
+  owner: uint,
+  group: uint,
+  atime: uint,
+  mtime: uint,
+});
+
 /** A file that is not a regular one. It is complete from its creation, and has no blocks. */
 export const special = union({
   symlink: [1, struct({ target: bytes })],

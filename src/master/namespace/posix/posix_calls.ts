@@ -53,7 +53,8 @@ export class PosixCalls {
   }
 
   setAttributes(call: Call, path: Path, attributes: PosixAttributes): Promise<FileInfo> {
-    const command = { kind: "setPosixAttributes", path, ...attributeFieldsOf(attributes) } as const;
+    const fields = attributeFieldsOf(attributes, this.#parts.state.view.rules());
+    const command = { kind: "setPosixAttributes", path, ...fields } as const;
     return this.#change(call, path, command, () =>
       this.#parts.loader.ensureLoaded(path, freshnessFor(call)),
     );

@@ -24,6 +24,7 @@ export type MountOptions = {
   readonly folder: string;
   readonly user?: string;
   readonly recovers?: boolean;
+  readonly spoolBytes?: number;
 };
 
 function rethrow(error: unknown): never {
@@ -32,7 +33,7 @@ function rethrow(error: unknown): never {
 
 /** Resumes from the state log, if there is one. */
 async function serve(files: FileSystem, kernel: Caches, options: MountOptions) {
-  const { folder, user = "sim", recovers = false } = options;
+  const { folder, user = "sim", recovers = false, spoolBytes = 2 ** 20 } = options;
   const logPath = `${folder}/state`;
   const log = recovers ? new StateLog(logPath, rethrow) : undefined;
   mkdirSync(`${folder}/spool`, { recursive: true });
@@ -40,7 +41,7 @@ async function serve(files: FileSystem, kernel: Caches, options: MountOptions) {
     clients: new UserClients(async () => files),
     ownUser: user,
     accounts: new Accounts({ name: user, id: 0 }),
-    spool: new Spool(`${folder}/spool`, 2 ** 20, { keepsNames: recovers }),
+    spool: new Spool(`${folder}/spool`, spoolBytes, { keepsNames: recovers }),
     kernel,
     validMs: ATTRIBUTES_MS,
     commitIntervalMs: COMMIT_INTERVAL_MS,

@@ -7,6 +7,7 @@
 import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { FileEdits } from "../../../../src/proto/gen/edits.ts";
 import {
   ABSENT,
   bytesOf,
@@ -43,11 +44,14 @@ export class WriteBack implements Workload {
     renameDuringUpload: [1, () => this.#renameDuringUpload()],
     cutOffWorker: [1, () => this.#cutOffWorker()],
     deleteDuringUpload: [2, () => this.#deleteDuringUpload()],
+    rivalChmod: [3, () => this.#rivalChmod()],
     emptyInbox: [1, () => this.#emptyInbox()],
   };
   readonly #context: Context;
   readonly #library: Host;
   #kernel!: Kernel;
+  /** A write-through mount, whose spool holds any file here. */
+  #through!: Kernel;
   #count = 0;
 
   constructor(context: Context) {
@@ -68,11 +72,13 @@ export class WriteBack implements Workload {
         new Map([["rockpool.user.file.conflict.policy", "RENAME"]]),
       );
     this.#kernel = await cluster.mount();
+    this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), 2 ** 24);
   }
 
   async finish(): Promise<void> {
     await this.#conflictOfMarker();
     await this.#xattrAfterChmod();
+    await this.#foreignAmendment();
     await eventually(
       "no file is stuck",
       async () => (await this.#files.admin.unfinishedInStores()).files.length === 0,
@@ -200,6 +206,44 @@ export class WriteBack implements Workload {
     });
     assert.equal((await this.#files.getStatus(path)).mode, 0o755);
     await this.#kernel.close(file);
+  }
+
+  /** The last chmod wins, also if it changes nothing at the masters. */
+  async #rivalChmod(): Promise<void> {
+    const { dice } = this.#context;
+    const [path, kernel] = [this.#newPath(), dice.pick([this.#kernel, this.#through])];
+    const file = await kernel.open(path, WRITING);
+    await kernel.write(file, bytesOf(dice.version([1])), 0);
+    let { mode } = await this.#files.getStatus(path);
+    const [modes, modified] = [[mode, 0o600, 0o755, 0o777], { seconds: 7, nanoseconds: 0 }];
+    const set = (change: object) =>
+      kernel.send(file.node, { kind: "setAttributes", handle: null, change });
+    const theirs = dice.pick([
+      () => this.#files.posix.setAttributes(path, { mode }),
+      () => this.#files.setAttribute(path, { mode }),
+    ]);
+    for (const chmod of dice.shuffled([() => set({ mode }), () => set({ mode }), theirs])) {
+      mode = dice.pick(modes);
+      await chmod();
+      if (chmod === theirs) await sleep(500); // longer than the open took
+    }
+    await set({ modified });
+    await this.#perhapsWithFault(() => kernel.close(file));
+    const status = await this.#files.getStatus(path);
+    assert.deepEqual([status.mode, status.mtime], [mode, modified]);
+  }
+
+  /** Nobody has written the blocks of this amendment. */
+  async #foreignAmendment(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const out = await this.#files.createFile(this.#newPath(), { writeType: "ASYNC_THROUGH" });
+    out.write(bytesOf(dice.version([2])));
+    assert.ok(await out.amend({ writes: [{ offsetBytes: 0, content: Buffer.of(1) }] }));
+    const ranges = [{ offsetBytes: 1, lengthBytes: 1 }];
+    const request = { fileId: out.status.id, ranges, lengthMinBytes: 0 };
+    await cluster.connectPorts().masters.unary(FileEdits.methods.Amend, request, null);
+    assert.equal(await outcomeOf(out.publish()), "ABORTED");
+    out.destroy();
   }
 
   async #renameDuringUpload(): Promise<void> {
