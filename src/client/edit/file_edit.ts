@@ -25,6 +25,8 @@ import { type Derivation, deriveBlock } from "./derived_blocks.ts";
 export type EditOptions = CallOptions & {
   /** Write-through types wait until the whole file is in the under store again. */
   readonly writeType?: WriteType;
+  /** In place of the default. Negative: a file that is neither persisted nor queued stays so. */
+  readonly persistWaitMs?: number;
   /** The edit fails with ABORTED unless the file has this `revision`. */
   readonly ifRevision?: number;
 };
@@ -47,6 +49,7 @@ export class FileEdit {
   readonly #signal: Signal;
   readonly #writeType: WriteType;
   readonly #defaults: Defaults;
+  readonly #persistWaitMs: number;
   #file: FileStatus;
   #ifRevision: number | undefined;
   #failures = 0;
@@ -63,6 +66,7 @@ export class FileEdit {
     this.#change = change;
     this.#signal = signalOf(options);
     this.#defaults = options.defaults;
+    this.#persistWaitMs = options.persistWaitMs ?? options.defaults.persistWaitMs;
     this.#writeType = options.writeType ?? options.defaults.writeType;
     this.#ifRevision = options.ifRevision;
   }
@@ -126,7 +130,7 @@ export class FileEdit {
 
   async #commit({ fileId, revision }: BeginEditResponse): Promise<void> {
     const { master, patience } = this.#context;
-    const waitMs = storesInUfs(this.#writeType) ? 0 : this.#defaults.persistWaitMs;
+    const waitMs = storesInUfs(this.#writeType) ? 0 : this.#persistWaitMs;
     const persistWaitMs = this.#writeType === "MUST_CACHE" || waitMs < 0 ? undefined : waitMs;
     const request = { fileId, revision, persistWaitMs };
     const { fileInfo } = await master.operation(Commit, request, this.#signal, patience);

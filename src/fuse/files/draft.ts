@@ -8,7 +8,8 @@
  * | anything else            | `patchFile`     | ESTALE                                      |
  *
  * A long whole version is streamed while it is written. Writes into the part that is sent already
- * stay in the buffer, and amend the version before it is published.
+ * stay in the buffer, and amend the version before it is published. A write-through is sent again
+ * instead (stream_copy.ts).
  * @module
  */
 
@@ -38,6 +39,9 @@ import { type Base, NO_BASE, WriteBuffer } from "./write_buffer.ts";
 const ATTEMPTS_MAX = 50;
 /** A commit waits this long for the host that has just created the file. */
 const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
+
+/** For a state that must not reach the store. The next commit queues the file. */
+export const UNQUEUED = { persistWaitMs: -1 } as const;
 
 export type Committed = {
   readonly status: FileStatus;
@@ -124,7 +128,7 @@ export class Draft {
   async truncate(lengthBytes: number): Promise<void> {
     if (lengthBytes === 0 && !this.isNew) await this.#dropUpload();
     this.buffer.truncate(lengthBytes);
-    this.isSequential = lengthBytes === 0;
+    this.isSequential = lengthBytes === 0 && this.stream === null;
     this.isAppendOnly = false;
   }
 
@@ -137,22 +141,32 @@ export class Draft {
   /** Whether `streamTail` would free some of the buffer. */
   get hasTail(): boolean {
     const sentBytes = this.stream?.lengthBytes ?? 0;
-    return !this.buffer.cuts(sentBytes) && this.buffer.lengthOver(0) > sentBytes;
+    return !this.buffer.cuts(sentBytes) && this.buffer.writtenEndBytes > sentBytes;
   }
 
   /** Moves the bytes behind the end of the stream into it, or begins one. */
-  async streamTail(): Promise<void> {
+  async streamTail(endBytes = this.buffer.writtenEndBytes): Promise<void> {
     this.#upload ??= await this.#stage();
-    const sentBytes = this.#upload.lengthBytes;
-    await this.#upload.fill(this.buffer, NO_BASE);
-    if (!this.buffer.cuts(sentBytes)) await this.buffer.dropFrom(sentBytes);
+    const [upload, buffer] = [this.#upload, this.buffer];
+    const [sentBytes, lengthBytes] = [upload.lengthBytes, buffer.lengthOver(0)];
+    if (sentBytes === 0 && upload.isWriteThrough) await upload.keepCopy(this.#spool);
+    await upload.fill(buffer, NO_BASE, endBytes);
+    if (buffer.cuts(sentBytes)) return;
+    await buffer.dropFrom(sentBytes);
+    if (lengthBytes > upload.lengthBytes) buffer.extend(lengthBytes);
   }
 
   async #commitStream(stream: Upload, options: EditOptions): Promise<Committed> {
-    await this.streamTail();
+    const copy = this.buffer.changes(stream.lengthBytes) ? await stream.copy() : null;
+    if (copy !== null) {
+      mark("mount.streamSentAgain");
+      this.#upload = null;
+      return this.#commitWhole(copy, options).finally(() => stream.discard());
+    }
+    await this.streamTail(this.buffer.lengthOver(0));
     const isWhole = this.buffer.isEmpty || (await stream.amend(this.buffer.asPatch()));
     if (isWhole && !this.buffer.isEmpty) mark("mount.streamAmended");
-    const status = await this.#publish(stream);
+    const status = await this.#publish(stream, isWhole ? options : UNQUEUED);
     this.#upload = null;
     return isWhole ? { status, isMerged: false } : this.#edit(status, options);
   }
@@ -167,10 +181,15 @@ export class Draft {
   }
 
   /** @param replaced the only version that may be replaced */
-  async #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
+  async #publish(
+    upload: Upload,
+    { persistWaitMs }: EditOptions,
+    replaced?: FileStatus,
+  ): Promise<FileStatus> {
+    const delay = persistWaitMs === undefined ? {} : { persistWaitMs };
     const [node, sessionId] = [this.#node, this.#fence];
     if (upload.isNamed) {
-      const status = await upload.publish({ sessionId }, { attributes: this.attributes });
+      const status = await upload.publish({ sessionId }, { attributes: this.attributes, ...delay });
       if (upload.isReplaced) this.attributes = undefined; // they are not for the next version
       return status;
     }
@@ -181,7 +200,7 @@ export class Draft {
           : { ifUnchanged: [{ path, id: replaced.id, revision: replaced.revision }] };
       return upload.publish(
         { sessionId, nodes: [{ path, nodeId: node.nodeId }] },
-        { path, ...condition },
+        { path, ...condition, ...delay },
       );
     });
   }
@@ -216,7 +235,7 @@ export class Draft {
     for (let attempt = 1; ; attempt++) {
       try {
         const { status, isMerged } = await (isRewrite
-          ? this.#commitWhole(NO_BASE)
+          ? this.#commitWhole(NO_BASE, options)
           : this.#commitTo(target, options));
         return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
       } catch (error) {
@@ -229,7 +248,7 @@ export class Draft {
   }
 
   async #commitTo(target: FileStatus, options: EditOptions): Promise<Committed> {
-    if (this.isWhole) return this.#commitWhole(NO_BASE);
+    if (this.isWhole) return this.#commitWhole(NO_BASE, options);
     if (target.isCompleted) return this.#edit(target, options);
     for (const waitMs of CREATOR_WAITS_MS) {
       await sleep(waitMs);
@@ -240,11 +259,11 @@ export class Draft {
     throw new FuseError("EBUSY"); // to replace it would destroy what its creator has sent
   }
 
-  async #commitWhole(base: Base, replaced?: FileStatus): Promise<Committed> {
+  async #commitWhole(base: Base, options: EditOptions, replaced?: FileStatus): Promise<Committed> {
     const send = async (upload: Upload) => {
       this.#upload = upload;
       await upload.fill(this.buffer, base);
-      return { status: await this.#publish(upload, replaced), isMerged: false };
+      return { status: await this.#publish(upload, options, replaced), isMerged: false };
     };
     if (this.#upload !== null) return send(this.#upload);
     return writeReplayable(this.buffer.lengthOver(base.lengthBytes), async (lease) => {
@@ -270,7 +289,7 @@ export class Draft {
         const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
         if (!needsRewrite(error) || !isInPlace) throw error;
         const reader = new VersionReader(files.openKnown(target));
-        return this.#commitWhole(reader, target).finally(() => reader.close());
+        return this.#commitWhole(reader, options, target).finally(() => reader.close());
       }
     };
     return cluster.asOpener(this.author, (identity) =>
@@ -331,7 +350,7 @@ export class Draft {
   /** Ends the stream of a rewrite in a temporary file, which leaves the old version in place. */
   async suspendStream(path: string): Promise<void> {
     invariant(this.stream !== null, "the draft is being streamed");
-    const publication = { path, isOverwrite: false, mode: 0o600, persistWaitMs: -1 };
+    const publication = { path, isOverwrite: false, mode: 0o600, ...UNQUEUED };
     this.#prefix = await this.stream.publish({}, publication);
     this.#upload = null;
   }
@@ -348,7 +367,7 @@ export class Draft {
 
   /** Replaces an incomplete version, whose upload has ended with its process. */
   async replace(incomplete: FileStatus): Promise<FileStatus> {
-    return (await this.#commitWhole(NO_BASE, incomplete).finally(() => this.close())).status;
+    return (await this.#commitWhole(NO_BASE, {}, incomplete).finally(() => this.close())).status;
   }
 
   async #dropUpload(): Promise<void> {

@@ -21,7 +21,7 @@ import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
-import { Draft } from "./draft.ts";
+import { Draft, UNQUEUED } from "./draft.ts";
 import type { ReadBudgets } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
 import { unfinishedPath, withdraw } from "./unfinished.ts";
@@ -477,7 +477,14 @@ export class OpenFile implements OpenVersion {
     // Other hosts may be filling the holes of a patch.
     const isOwn = draft.isWhole || draft.buffer.isDense;
     const streams = this.#mayStream(draft) && isOwn && draft.hasTail;
-    await (streams ? this.#orLose(draft, draft.streamTail()) : this.#commit({ isEarly: true }));
+    if (streams) return this.#orLose(draft, draft.streamTail());
+    const isPartial = !draft.isSequential && this.lengthBytes > 0;
+    await this.#commit({ isEarly: true, isPartial });
+    if (!isPartial) return;
+    mark("mount.partialCommit");
+    // A change without effect, so that the close queues the file even if no further write succeeds.
+    this.#draft = new Draft(this.#parts, this.node, draft.author);
+    this.#draft.extend(1);
   }
 
   /** Holes are stored as zeros. */
@@ -542,8 +549,8 @@ export class OpenFile implements OpenVersion {
     });
   }
 
-  /** @param options `isEarly`: no program has asked for it */
-  async #commit({ isEarly = false } = {}): Promise<void> {
+  /** @param options `isEarly`: no program has asked for it; `isPartial`: the store must not get it */
+  async #commit({ isEarly = false, isPartial = false } = {}): Promise<void> {
     const draft = this.#draft;
     if (draft === null || this.isRemoved) return;
     invariant(this.#turnCount > 0, "a commit holds the file's lock");
@@ -555,7 +562,10 @@ export class OpenFile implements OpenVersion {
     this.#statusAt = Number.POSITIVE_INFINITY;
     this.#record();
     this.#parts.recorder.flush();
-    const commit = draft.commit(this.status, defers ? { writeType: "ASYNC_THROUGH" } : {});
+    const commit = draft.commit(this.status, {
+      ...(defers && { writeType: "ASYNC_THROUGH" }),
+      ...(isPartial && UNQUEUED),
+    });
     const { status, isMerged } = await this.#orLose(draft, commit);
     view.changed(node);
     this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);

@@ -9,7 +9,7 @@
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
-import { type FileHandle, open, readdir, rm } from "node:fs/promises";
+import { type FileHandle, open, readdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import { RockpoolError } from "../../common/errors.ts";
@@ -24,6 +24,8 @@ const CHUNK_BYTES = MiB;
 export class Spool {
   readonly #folder: string;
   readonly limitBytes: number;
+  /** These give their room back when others need it. */
+  readonly evictable = new Set<{ drop(): void }>();
   #usedBytes = 0;
   /** The names of the open files; null if they get none. */
   readonly #names: Map<FileHandle, string> | null;
@@ -34,9 +36,20 @@ export class Spool {
     this.limitBytes = limitBytes;
   }
 
+  get roomBytes(): number {
+    return this.limitBytes - this.#usedBytes;
+  }
+
+  async freeDiskBytes(): Promise<number> {
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    const { bavail, bsize } = await statfs(this.#folder);
+    return bavail * bsize;
+  }
+
   /** @throws RockpoolError RESOURCE_EXHAUSTED */
   take(bytes: number): void {
-    if (this.#usedBytes + bytes > this.limitBytes)
+    for (const one of this.evictable) if (bytes > this.roomBytes) one.drop();
+    if (bytes > this.roomBytes)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
         `Files that are being changed would take more than ${this.limitBytes} bytes in ${this.#folder}`,
@@ -226,7 +239,11 @@ export class Scratch {
   }
 }
 
-async function writeAll(file: FileHandle, bytes: Uint8Array, offsetBytes: number): Promise<void> {
+export async function writeAll(
+  file: FileHandle,
+  bytes: Uint8Array,
+  offsetBytes: number,
+): Promise<void> {
   for (let at = 0; at < bytes.length; )
     at += (await file.write(bytes, at, bytes.length - at, offsetBytes + at)).bytesWritten;
 }

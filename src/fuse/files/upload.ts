@@ -10,6 +10,8 @@ import type { Publication } from "../../client/master_options.ts";
 import type { Guard } from "../../client/session/guard.ts";
 import { closed } from "../../client/write/closed.ts";
 import type { FileOutStream } from "../../client/write/file_out_stream.ts";
+import type { Spool } from "./scratch.ts";
+import { StreamCopy } from "./stream_copy.ts";
 import type { Base, WriteBuffer } from "./write_buffer.ts";
 
 const PIECE_BYTES = 1024 * 1024;
@@ -23,6 +25,7 @@ export class Upload {
   readonly #out: FileOutStream;
   #piece: Buffer | null = null;
   #spare: Buffer | null = null;
+  #copy: StreamCopy | null = null;
   #filledBytes = 0;
   #sending: Promise<void> = Promise.resolve();
 
@@ -51,6 +54,18 @@ export class Upload {
     return storesInUfs(this.#out.writeType);
   }
 
+  /** Keeps the bytes in the spool, too, as far as that works. Must precede the first one. */
+  async keepCopy(spool: Spool): Promise<void> {
+    this.#copy = await StreamCopy.open(spool).catch(() => null);
+  }
+
+  /** All bytes so far, until the upload ends; null if they were not kept. */
+  async copy(): Promise<Base | null> {
+    await this.#sendPiece();
+    await this.#sending;
+    return this.#copy?.pin() ? this.#copy : null;
+  }
+
   /** @param bytes are copied before this returns its promise */
   async append(bytes: Uint8Array): Promise<void> {
     this.lengthBytes += bytes.length;
@@ -62,12 +77,16 @@ export class Upload {
   }
 
   /** Sends the bytes that follow those sent so far. */
-  async fill(buffer: WriteBuffer, base: Base): Promise<void> {
+  async fill(
+    buffer: WriteBuffer,
+    base: Base,
+    endBytes = buffer.lengthOver(base.lengthBytes),
+  ): Promise<void> {
     const startBytes = this.lengthBytes;
-    this.lengthBytes = Math.max(startBytes, buffer.lengthOver(base.lengthBytes));
+    this.lengthBytes = Math.max(startBytes, endBytes);
     await this.#sendPiece();
     for (let at = startBytes; at < this.lengthBytes; at += PIECE_BYTES)
-      await this.#send(await buffer.read(base, at, PIECE_BYTES));
+      await this.#send(await buffer.read(base, at, Math.min(PIECE_BYTES, endBytes - at)));
   }
 
   #take(bytes: Uint8Array): number {
@@ -92,12 +111,14 @@ export class Upload {
   /** Waits for the piece before. @param spare is free once the bytes are sent */
   async #send(bytes: Uint8Array, spare: Buffer | null = null): Promise<void> {
     await this.#sending;
-    this.#sending = new Promise((resolve, reject) => {
+    const sent = new Promise<void>((resolve, reject) => {
       this.#out.write(bytes, (error) => {
-        this.#spare = spare;
         if (error) reject(this.#out.errored ?? error);
         else resolve();
       });
+    });
+    this.#sending = Promise.all([sent, this.#copy?.append(bytes)]).then(() => {
+      this.#spare = spare;
     });
     this.#sending.catch(() => undefined);
   }
@@ -113,6 +134,7 @@ export class Upload {
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
     await this.#sendPiece();
     await this.#sending;
+    this.#copy?.drop();
     const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
     this.isReplaced = published === null;
@@ -121,6 +143,7 @@ export class Upload {
 
   /** Removes the bytes, unless they are published. */
   async discard(): Promise<void> {
+    this.#copy?.drop();
     if (this.#out.fate === "writing") await closed(this.#out.destroy());
   }
 }

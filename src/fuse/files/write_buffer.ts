@@ -52,6 +52,16 @@ export class WriteBuffer {
     return this.#scratch.lengthBytes;
   }
 
+  /** The end of the last written byte. Preallocated zeros may follow. */
+  get writtenEndBytes(): number {
+    return this.#ranges.at(-1)?.end ?? 0;
+  }
+
+  /** Whether bytes of a base are overwritten or cut off. */
+  changes(baseBytes: number): boolean {
+    return this.cuts(baseBytes) || (this.#ranges[0]?.start ?? Infinity) < baseBytes;
+  }
+
   lengthOver(baseBytes: number): number {
     return Math.max(Math.min(baseBytes, this.#truncatedBytes), this.#lengthMinBytes);
   }
@@ -135,7 +145,7 @@ export class WriteBuffer {
     invariant(!this.cuts(positionBytes), "the base counts up to there");
     this.truncate(positionBytes);
     this.#truncatedBytes = Number.POSITIVE_INFINITY;
-    this.#lengthMinBytes = this.#ranges.at(-1)?.end ?? 0;
+    this.#lengthMinBytes = this.writtenEndBytes;
     // Pages are listed in the order of their positions, so each moves to a free one.
     const kept = [...this.#pages].filter(([page]) => page * PAGE_BYTES < this.#lengthMinBytes);
     this.#pages.clear();

@@ -34,8 +34,14 @@ const WRITING = O_WRONLY | O_CREAT | O_TRUNC;
 const FAULTS = ["killLeader", "killWorker", "resetLeader", "lostReply", "outage"] as const;
 /** Enough for a mount to stream the file. */
 const STREAMED_CELLS = 20;
+const SPOOL_BYTES = STREAMED_CELLS * CELL_BYTES;
 /** Longer than the lease of a worker's PUT. */
 const SLOW_UPLOAD_MS = 10_000;
+
+async function writeCells(kernel: Kernel, file: Descriptor, content: Content, atCell: number) {
+  for (const [at, cell] of cellsOf(content).entries())
+    await kernel.write(file, bytesOf(cell), (atCell + at) * CELL_BYTES);
+}
 
 export class WriteBack implements Workload {
   readonly steps: Steps = {
@@ -71,7 +77,7 @@ export class WriteBack implements Workload {
         ROOT,
         new Map([["rockpool.user.file.conflict.policy", "RENAME"]]),
       );
-    this.#kernel = await cluster.mount();
+    this.#kernel = await cluster.mountWith("ASYNC_THROUGH", SPOOL_BYTES);
     this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), 2 ** 24);
   }
 
@@ -102,21 +108,41 @@ export class WriteBack implements Workload {
   }
 
   /** Writes members, and goes back to their headers. @returns the final content */
-  async #writeArchive(file: Descriptor): Promise<Content> {
+  async #writeArchive(kernel: Kernel, file: Descriptor): Promise<Content> {
     const { dice } = this.#context;
     let whole = dice.version([STREAMED_CELLS]);
-    await this.#kernel.write(file, bytesOf(whole), 0);
+    await writeCells(kernel, file, whole, 0);
     for (let left = 1 + dice.below(4); left > 0; left--) {
       const { length } = cellsOf(whole);
       const atCell = dice.pick([0, dice.below(length), length - 1, length + dice.below(2)]);
-      const patch = { atCell, content: dice.version([1, 2]), truncates: dice.chance(0.15) };
+      const patch = {
+        atCell,
+        content: dice.version([1, 2, 26]),
+        truncates: dice.chance(0.25),
+      };
       const change = { sizeBytes: atCell * CELL_BYTES };
       if (patch.truncates)
-        await this.#kernel.send(file.node, { kind: "setAttributes", handle: file.handle, change });
-      await this.#kernel.write(file, bytesOf(patch.content), atCell * CELL_BYTES);
+        await kernel.send(file.node, { kind: "setAttributes", handle: file.handle, change });
+      await writeCells(kernel, file, patch.content, atCell);
       whole = patched(whole, patch);
     }
     return whole;
+  }
+
+  /** Fills the spool twice, and still commits nothing. */
+  async #writePreallocated(kernel: Kernel, file: Descriptor): Promise<Content> {
+    const { dice } = this.#context;
+    const content = dice.version([26]) + dice.version([26]);
+    const [bytes, { node, handle }] = [bytesOf(content), file];
+    for (const share of [0.25, 0.5, 0.75, 1])
+      await kernel.send(node, {
+        kind: "allocate",
+        handle,
+        mode: 0,
+        endBytes: share * bytes.length,
+      });
+    await writeCells(kernel, file, content, 0);
+    return content;
   }
 
   async #archive(): Promise<void> {
@@ -125,14 +151,18 @@ export class WriteBack implements Workload {
     if (old !== ABSENT) await this.#files.writeFile(path, bytesOf(old), { writeType: "THROUGH" });
     const seen = new Set([old]);
     cluster.onStoreChange(() => seen.add(this.#stored(path)));
-    const file = await this.#kernel.open(path, WRITING);
-    const content = await this.#writeArchive(file);
-    await this.#kernel.send(file.node, {
+    const kernel = dice.chance(0.3) ? this.#through : this.#kernel;
+    const file = await kernel.open(path, WRITING);
+    const content = await (dice.chance(0.2)
+      ? this.#writePreallocated(kernel, file)
+      : this.#writeArchive(kernel, file));
+    if (old !== ABSENT) await sleep(dice.pick([0, 8000])); // time to store an early commit
+    await kernel.send(file.node, {
       kind: "setAttributes",
       handle: null,
       change: { mode: 0o755 },
     });
-    await this.#perhapsWithFault(() => this.#kernel.close(file));
+    await this.#perhapsWithFault(() => kernel.close(file));
     assert.equal(await this.#library.read(path), content);
     assert.equal((await this.#files.getStatus(path)).mode, 0o755);
     await this.#untilStored(path, content);
@@ -240,7 +270,7 @@ export class WriteBack implements Workload {
     out.write(bytesOf(dice.version([2])));
     assert.ok(await out.amend({ writes: [{ offsetBytes: 0, content: Buffer.of(1) }] }));
     const ranges = [{ offsetBytes: 1, lengthBytes: 1 }];
-    const request = { fileId: out.status.id, ranges, lengthMinBytes: 0 };
+    const request = { fileId: out.status.id, ranges, lengthMinBytes: 0, isFromEnd: false };
     await cluster.connectPorts().masters.unary(FileEdits.methods.Amend, request, null);
     assert.equal(await outcomeOf(out.publish()), "ABORTED");
     out.destroy();
