@@ -44,6 +44,18 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
       assert.deepEqual([size, mode & 0o777, mtimeMs], [3, 0o644, 5000]);
   });
 
+  test("a deferred chmod does not undo another host's later one", async () => {
+    const file = await open(at("/secret"), "wx");
+    await file.chmod(0o600);
+    await file.write("new");
+    await file.chmod(0o644);
+    await mounted.files.posix.setAttributes("/secret", { mode: 0o600 });
+    await file.utimes(5, 5);
+    await file.close();
+    const { mode, mtime } = await mounted.files.getStatus("/secret");
+    assert.deepEqual([mode, mtime.seconds], [0o600, 5]);
+  });
+
   test("a file that is written with an old time has the time of change of its writing", async () => {
     await writeFile(at("/copied"), "old");
     const file = await open(at("/copied"), "w");

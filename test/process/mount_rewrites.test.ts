@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 import { useMount } from "./mounted_cluster.ts";
@@ -42,6 +44,21 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     await fallocate("-o", "1", "-l", "4");
     assert.equal(await text("/f"), "abc\0\0");
     await assert.rejects(fallocate("--punch-hole", "-l", "1"), /supported/);
+  });
+
+  test("a write-through with a patched header is stored as one version", async () => {
+    await mounted.unmount(0);
+    const options = ["alluxio.user.file.writetype.default=THROUGH", "rockpool.mount.commit.interval=1h"];
+    await mounted.mount(0, ...options.map((option) => `-D${option}`));
+    for (const flags of ["wx", "w"]) {
+      const [file, bytes] = [await open(at("/sound"), flags), randomBytes(3_500_000)];
+      await file.writeFile(bytes);
+      await file.write(bytes.fill("RIFF", 0, 4), 0, 4, 0);
+      await file.close();
+      const { revision, ufsPath } = await mounted.files.getStatus("/sound");
+      assert.equal(revision, 0);
+      assert.ok(bytes.equals(await readFile(ufsPath)));
+    }
   });
 
   test("with follow_rewrites, a rewritten log can be followed", async () => {
