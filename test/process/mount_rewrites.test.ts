@@ -48,7 +48,10 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
 
   test("a write-through with a patched header is stored as one version", async () => {
     await mounted.unmount(0);
-    const options = ["alluxio.user.file.writetype.default=THROUGH", "rockpool.mount.commit.interval=1h"];
+    const options = [
+      "alluxio.user.file.writetype.default=THROUGH",
+      "rockpool.mount.commit.interval=1h",
+    ];
     await mounted.mount(0, ...options.map((option) => `-D${option}`));
     for (const flags of ["wx", "w"]) {
       const [file, bytes] = [await open(at("/sound"), flags), randomBytes(3_500_000)];

@@ -359,6 +359,7 @@ export class Draft {
     const prefix = this.#prefix;
     if (prefix === null) return;
     this.#upload = await this.#stage();
+    if (this.#upload.isWriteThrough) await this.#upload.keepCopy(this.#spool);
     const reader = new VersionReader(files.openKnown(prefix));
     await this.#upload.fill(new WriteBuffer(this.#spool), reader).finally(() => reader.close());
     this.#prefix = null;

@@ -192,7 +192,7 @@ export class OpenFile implements OpenVersion {
     if (!draft?.stream) return;
     const path = unfinishedPath(this.node.foundAt ?? this.node.path, Date.now());
     if (this.status.lengthBytes > 0) await draft.suspendStream(path).catch(() => undefined);
-    if (draft.stream !== null) await this.#commit({ isEarly: true });
+    if (draft.stream !== null) await this.#commitMidway(draft);
   }
 
   /** Takes over from the previous process, without asking the cluster. `resume` must follow. */
@@ -454,8 +454,10 @@ export class OpenFile implements OpenVersion {
       await draft.buffer.write(at, bytes);
     } catch (error) {
       this.#dropPages();
-      if (!mayDrain || fuseErrorOf(error).code !== "ENOSPC") throw error;
-      await this.#drain(draft);
+      const { spool } = this.#parts;
+      const mayEvict = spool.evictable.size > 0;
+      if (!(mayEvict || mayDrain) || fuseErrorOf(error).code !== "ENOSPC") throw error;
+      await (mayEvict ? spool.evictAll() : this.#drain(draft));
       return this.#write(opener, offsetBytes, bytes, isAppended);
     }
     // A program that also reads may come back to its bytes, which is cheaper in the spool.
@@ -477,8 +479,12 @@ export class OpenFile implements OpenVersion {
     // Other hosts may be filling the holes of a patch.
     const isOwn = draft.isWhole || draft.buffer.isDense;
     const streams = this.#mayStream(draft) && isOwn && draft.hasTail;
-    if (streams) return this.#orLose(draft, draft.streamTail());
-    const isPartial = !draft.isSequential && this.lengthBytes > 0;
+    await (streams ? this.#orLose(draft, draft.streamTail()) : this.#commitMidway(draft));
+  }
+
+  /** The store gets this state only if it adds bytes at the file's end. */
+  async #commitMidway(draft: Draft): Promise<void> {
+    const isPartial = !(draft.isSequential && this.#mayBeFollowed(draft)) && this.lengthBytes > 0;
     await this.#commit({ isEarly: true, isPartial });
     if (!isPartial) return;
     mark("mount.partialCommit");

@@ -25,7 +25,7 @@ export class Spool {
   readonly #folder: string;
   readonly limitBytes: number;
   /** These give their room back when others need it. */
-  readonly evictable = new Set<{ drop(): void }>();
+  readonly evictable = new Set<{ drop(): Promise<void> }>();
   #usedBytes = 0;
   /** The names of the open files; null if they get none. */
   readonly #names: Map<FileHandle, string> | null;
@@ -40,15 +40,25 @@ export class Spool {
     return this.limitBytes - this.#usedBytes;
   }
 
-  async freeDiskBytes(): Promise<number> {
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  /** For a disk that is full before the limit is reached. */
+  async evictAll(): Promise<void> {
+    await Promise.all([...this.evictable].map((one) => one.drop()));
+  }
+
+  /** The size at which the spool would fill its disk. */
+  async diskBytes(): Promise<number> {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = await statfs(this.#folder);
-    return bavail * bsize;
+    return this.#usedBytes + bavail * bsize;
   }
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED */
   take(bytes: number): void {
-    for (const one of this.evictable) if (bytes > this.roomBytes) one.drop();
+    for (const one of this.evictable) if (bytes > this.roomBytes) void one.drop();
     if (bytes > this.roomBytes)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",

@@ -2,7 +2,7 @@
  * The bytes that a write-through has sent. The store can neither return nor amend them before it
  * publishes them, so a file whose program goes back to them is sent again from here.
  *
- * The copy is dropped when the spool needs its room, or it would take half of the disk's free space.
+ * The copy is dropped when the spool needs its room, or has taken half of the disk's free space.
  * @module
  */
 import type { FileHandle } from "node:fs/promises";
@@ -13,6 +13,7 @@ import type { Base } from "./write_buffer.ts";
 export class StreamCopy implements Base {
   lengthBytes = 0;
   readonly #spool: Spool;
+  /** For the whole spool, so that concurrent copies share it. */
   readonly #bytesMax: number;
   #file: FileHandle | null;
 
@@ -24,14 +25,14 @@ export class StreamCopy implements Base {
   }
 
   static async open(spool: Spool): Promise<StreamCopy> {
-    const bytesMax = (await spool.freeDiskBytes()) / 2;
+    const bytesMax = (await spool.diskBytes()) / 2;
     return new StreamCopy(spool, await spool.open(), bytesMax);
   }
 
   /** Never rejects. */
   async append(bytes: Uint8Array): Promise<void> {
     const [file, at] = [this.#file, this.lengthBytes];
-    const roomBytes = Math.min(this.#spool.roomBytes, this.#bytesMax - at);
+    const roomBytes = Math.min(this.#spool.roomBytes, this.#bytesMax - this.#spool.usedBytes);
     if (file === null || bytes.length > roomBytes) return this.drop();
     this.#spool.take(bytes.length);
     this.lengthBytes += bytes.length;
@@ -51,11 +52,13 @@ export class StreamCopy implements Base {
     return [into];
   }
 
-  drop(): void {
-    if (this.#file === null) return;
+  /** Never rejects. */
+  async drop(): Promise<void> {
+    const file = this.#file;
+    if (file === null) return;
+    this.#file = null;
     this.#spool.evictable.delete(this);
     this.#spool.giveBack(this.lengthBytes);
-    this.#spool.close(this.#file).catch(() => undefined); // nobody needs its bytes
-    this.#file = null;
+    await this.#spool.close(file).catch(() => undefined); // nobody needs its bytes
   }
 }

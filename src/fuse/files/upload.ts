@@ -134,7 +134,7 @@ export class Upload {
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
     await this.#sendPiece();
     await this.#sending;
-    this.#copy?.drop();
+    void this.#copy?.drop();
     const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
     this.isReplaced = published === null;
@@ -143,7 +143,7 @@ export class Upload {
 
   /** Removes the bytes, unless they are published. */
   async discard(): Promise<void> {
-    this.#copy?.drop();
+    void this.#copy?.drop();
     if (this.#out.fate === "writing") await closed(this.#out.destroy());
   }
 }

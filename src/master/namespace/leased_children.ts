@@ -18,7 +18,7 @@ function isPlain(inode: Inode): inode is FileInode {
   if (inode.kind !== "file" || !inode.isCompleted || inode.blockCount !== 1) return false;
   const { extras, acl, media, xattr, lostSequences } = inode;
   const listed = media.length + lostSequences.length + Object.keys(xattr).length;
-  const isShown = (name: string) => name !== "storedMs";
+  const isShown = (name: string) => name !== "storedMs" && name !== "setMs";
   return !Object.keys(extras ?? {}).some(isShown) && acl === null && listed === 0;
 }
 

@@ -451,18 +451,20 @@ export class UfsIntents {
 
   /** A refusal frees the path, so it counts only if no worker could still store the object. */
   async #outcomeOf(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
-    const { clock, timers } = this.#parts.world;
+    const { clock } = this.#parts.world;
     const { signal } = this.#leadership;
     const isLeased = clock.monotonicMs() < pending.leasedUntilMs;
     const outcome = await this.#attempt(pending, isNew);
     if (!isLeased || outcome.refusal === null || signal.aborted) return outcome;
-    await new Promise<void>((resolve) => {
-      pending.retry = timers.after(
-        Math.max(0, pending.leasedUntilMs - clock.monotonicMs()),
-        resolve,
-      );
-    });
+    await new Promise<void>((resolve) => this.#afterLease(pending, resolve));
     return this.#attempt(pending, false);
+  }
+
+  #afterLease(pending: Pending, then: () => void): void {
+    const { clock, timers } = this.#parts.world;
+    const leftMs = pending.leasedUntilMs - clock.monotonicMs();
+    if (leftMs > 0) pending.retry = timers.after(leftMs, then);
+    else then();
   }
 
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
@@ -516,13 +518,16 @@ export class UfsIntents {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
     invariant(pending.state === "running", "only a running intent fails");
-    if (pending.lane === null) pending.leasedUntilMs = this.#leaseEndOf(action);
+    if (pending.lane === null && !isFinal(failure))
+      pending.leasedUntilMs = this.#leaseEndOf(action);
     const mayBeMoved = action.kind === "move" && !pending.isWithdrawable;
     const mayDrop = pending.drops >= (mayBeMoved ? 2 : 1);
     const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;
     if (refusal !== null) {
       const ufsFingerprint = action.kind === "commitFile" ? identityOf(state.view, action) : "";
-      this.#end(pending, { refusal, conflict: null, ufsFingerprint });
+      this.#afterLease(pending, () =>
+        this.#end(pending, { refusal, conflict: null, ufsFingerprint }),
+      );
       return;
     }
     const message = messageOf(failure);
