@@ -5,7 +5,7 @@
  */
 import type { Timer, Timers } from "../../../world/ports.ts";
 
-const BATCH_SIZE = 8;
+const BATCH_SIZE = 32;
 const LINGER_MS = 50;
 
 export class Batches {
