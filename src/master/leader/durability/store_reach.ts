@@ -33,14 +33,15 @@ export class StoreReach {
   /** Settles like `work`, and aborts the upload if its worker turns out to be cut off. */
   async watch<T>({ workerId, task, abort }: Upload, work: Promise<T>): Promise<T> {
     const { mountId, tempUfsPath: ufsPath } = task;
-    const suspect = () => {
-      if (!abort.signal.aborted)
-        this.#health.suspectStore(workerId, { mountId, ufsPath }, "upload");
+    const check = (cutOffMsMin: number) => {
+      if (abort.signal.aborted) return;
+      if ((this.#health.cutOffMs(workerId, mountId) ?? -1) >= cutOffMsMin)
+        abort.abort(mustResend(`Worker ${workerId} cannot reach the under store`));
+      else this.#health.suspectStore(workerId, { mountId, ufsPath }, "upload");
     };
     const tick = () => {
       timer = this.#timers.after(CHECK_EVERY_MS, tick);
-      if ((this.#health.cutOffMs(workerId, mountId) ?? 0) < CUT_OFF_MS_MIN) suspect();
-      else abort.abort(mustResend(`Worker ${workerId} cannot reach the under store`));
+      check(CUT_OFF_MS_MIN);
     };
     let timer = this.#timers.after(CHECK_EVERY_MS, tick);
     const stop = () => {
@@ -48,7 +49,7 @@ export class StoreReach {
       abort.signal.removeEventListener("abort", stop);
     };
     abort.signal.addEventListener("abort", stop);
-    work.catch(suspect);
+    work.catch(() => check(0)); // or the same worker is ordered to send its held object again
     return work.finally(stop);
   }
 
