@@ -81,5 +81,5 @@ export function decodeReceipt(contentHash: string): Receipt | null {
   }
 }
 
-/** A worker sends a held object for at most this long after it last asked for the leader's order. */
+/** A worker sends a held object for at most this long after it last asked for an order. */
 export const PUT_LEASE_MS = 3000;

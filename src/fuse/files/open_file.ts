@@ -555,7 +555,7 @@ export class OpenFile implements OpenVersion {
     });
   }
 
-  /** @param options `isEarly`: no program has asked for it; `isPartial`: the store must not get it */
+  /** @param options `isEarly`: no program has asked for it; `isPartial`: not for the store */
   async #commit({ isEarly = false, isPartial = false } = {}): Promise<void> {
     const draft = this.#draft;
     if (draft === null || this.isRemoved) return;

@@ -4,7 +4,7 @@
  * A small object is published by the request that carries its bytes. So the worker holds it until
  * the leader has reserved its path, and sends it on the leader's order. An order counts only soon
  * after this worker's last message: one that has waited in a suspended process may have outlived
- * its reservation. While the request runs, the worker has the order repeated, which renews its lease.
+ * its reservation. While the request runs, repeated orders renew its lease.
  * @module
  */
 import { RockpoolError, STATUS_CODES } from "../../common/errors.ts";
