@@ -1,6 +1,7 @@
 /**
  * Measures all that the README shows, and WebAssembly beside JavaScript. After each part, its figures
- * are written into README.md and docs/performance.md. A part that fails keeps its former result.
+ * are written into README.md and docs/performance.md. A part that cannot finish keeps its former
+ * result; one that misses a target is published.
  *
  * `--only=A,B` selects among the parts of readme/parts.ts. The first run also installs their tools.
  * Needs root, FUSE, iproute2, nftables, Go, a JDK, Maven, Python and micromamba.

@@ -32,6 +32,7 @@ export class BlockSequence {
   readonly #aborter = new AbortController();
   /** The block that is being read, and those ahead of it. */
   readonly #opened: Opened[] = [];
+  #next: BlockReader | null = null;
   #openedBytes: number;
   #positionBytes: number;
 
@@ -66,7 +67,8 @@ export class BlockSequence {
   }
 
   #nextReader(): BlockReader {
-    return this.#readerAt(this.#openedBytes, this.#aborter.signal);
+    this.#next ??= this.#readerAt(this.#openedBytes, this.#aborter.signal);
+    return this.#next;
   }
 
   #openAhead(): void {
@@ -87,6 +89,7 @@ export class BlockSequence {
     const opened = isBegun ? { chunks, first: chunks.next() } : { chunks };
     opened.first?.catch(() => undefined); // thrown when the reader gets there
     this.#opened.push(opened);
+    this.#next = null;
     this.#openedBytes += reader.lengthBytes;
     return opened;
   }

@@ -46,29 +46,6 @@ export type MountFacts = {
   readonly disk?: string | undefined;
 };
 
-/**
- * The part of a block from `offsetBytes` to its end. `lengthBytes` is the length of the whole
- * block.
- */
-export type RestOfBlock = {
-  readonly blockId: BlockId;
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-};
-
-/** Reads blocks from other workers. */
-export interface PeerPort {
-  /**
-   * Streams a block from `offsetBytes` to its end, in order; each piece is valid only during its
-   * call.
-   */
-  readBlock(
-    source: BlockAddress,
-    block: RestOfBlock,
-    onPiece: (bytes: Uint8Array) => Promise<void>,
-  ): Promise<void>;
-}
-
 /** A hidden file in an under store, with a block for which the cache had no room. */
 export type OverflowPlace = { readonly mountId: bigint; readonly ufsPath: string };
 

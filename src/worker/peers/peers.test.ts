@@ -25,11 +25,11 @@ test("a block is read whole from another worker even when its bytes are handled 
         for await (const _ of call.responses);
 
         const pieces: Uint8Array[] = [];
-        const block = { blockId, offsetBytes: 0, lengthBytes };
-        await peers.readBlock({ host: "127.0.0.1", port }, block, async (piece) => {
+        const block = { blockId, offset: 0, length: lengthBytes };
+        for await (const piece of peers.chunks({ host: "127.0.0.1", port }, block)) {
           pieces.push(Uint8Array.from(piece));
           await setTimeout(30); // as slow as an under store
-        });
+        }
         assert.ok(bytes.equals(Buffer.concat(pieces)));
       }
     } finally {

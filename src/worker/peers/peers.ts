@@ -13,7 +13,7 @@ import { readBlockCall } from "../../rpc/read_messages.ts";
 import type { MethodShape } from "../../rpc/service.ts";
 import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import type { Timers } from "../../world/ports.ts";
-import type { BlockAddress, PeerPort, RestOfBlock } from "../api/worker_api.ts";
+import type { BlockAddress } from "../api/worker_api.ts";
 
 /** The read fails when the other worker sends nothing for this long. */
 const SILENCE_MS = 30_000;
@@ -31,7 +31,7 @@ const WINDOW_BYTES = 4 * SLOT_BYTES;
 
 export const peerKey = ({ host, port }: BlockAddress) => `${host}:${port}`;
 
-export class Peers implements PeerPort {
+export class Peers {
   readonly #auth: Credentials;
   readonly #timers: Timers;
   /** Connections by address, idle and busy; the first was used longest ago. */
@@ -52,17 +52,6 @@ export class Peers implements PeerPort {
     this.#isClosed = true;
     for (const { channel } of this.#channels.values()) channel.close();
     this.#channels.clear();
-  }
-
-  async readBlock(
-    source: BlockAddress,
-    block: RestOfBlock,
-    onPiece: (bytes: Uint8Array) => Promise<void>,
-  ): Promise<void> {
-    const { blockId, offsetBytes: offset, lengthBytes } = block;
-    if (offset >= lengthBytes) return;
-    const request = { blockId, offset, length: lengthBytes - offset, chunkSize: SLOT_BYTES };
-    for await (const bytes of this.chunks(source, request)) await onPiece(bytes);
   }
 
   /**
@@ -134,6 +123,7 @@ export class Peers implements PeerPort {
     request: ChunksOptions["request"],
     signal?: AbortSignal,
   ): AsyncGenerator<Uint8Array, void> {
+    if (request.length === 0) return;
     const entry = this.#channelTo(source, "blocks");
     const { channel } = entry;
     entry.users++;
@@ -143,7 +133,11 @@ export class Peers implements PeerPort {
         const watch = this.#timers.after(SILENCE_MS, call.cancel);
         return answer.finally(() => watch.cancel());
       };
-      yield* blockChunks(call, { request, from: channel.address, patiently });
+      yield* blockChunks(call, {
+        request: { chunkSize: SLOT_BYTES, ...request },
+        from: channel.address,
+        patiently,
+      });
     } finally {
       entry.users--;
     }

@@ -90,7 +90,6 @@ export class BlockCopier {
       blockId: this.#blockId,
       offset: this.#positionBytes,
       length: this.#leftBytes,
-      chunkSize: SLOT_BYTES,
     };
     for await (const piece of this.#deps.peers.chunks(peer, request)) yield this.#counted(piece);
   }

@@ -10,10 +10,11 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { BlockAddress, DataEvent, PeerPort } from "../api/worker_api.ts";
+import type { BlockAddress, DataEvent } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
 import type { Committer } from "../masters/committer.ts";
+import type { Peers } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
 
 /**
@@ -55,7 +56,7 @@ type Deps = {
   readonly store: BlockStore;
   readonly committer: Committer;
   readonly fetcher: Fetcher;
-  readonly peers: PeerPort;
+  readonly peers: Pick<Peers, "chunks">;
   /** Whether a read of a part of a block has the rest fetched, too. */
   readonly fillsBlocks: boolean;
   readonly onEvent: (event: DataEvent) => void;
@@ -183,8 +184,8 @@ export class CacheJobs {
     const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
     const writer = await this.#deps.store.createWriter(blockId, options);
     try {
-      const block = { blockId, lengthBytes, offsetBytes: 0 };
-      await this.#deps.peers.readBlock(source, block, (bytes) => writer.append(bytes));
+      const block = { blockId, offset: 0, length: lengthBytes };
+      for await (const bytes of this.#deps.peers.chunks(source, block)) await writer.append(bytes);
       if (writer.lengthBytes !== lengthBytes)
         throw new RockpoolError(
           "DATA_LOSS",

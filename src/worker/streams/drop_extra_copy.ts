@@ -10,12 +10,12 @@
 import { comparePlaces, type Place } from "../../common/copy_order.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import type { PeerPort } from "../api/worker_api.ts";
+import type { Peers } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
 
 export type SpareCopyDeps = {
   readonly store: Pick<BlockStore, "lengthOf" | "isInUse" | "usesOf" | "remove">;
-  readonly peers: PeerPort;
+  readonly peers: Pick<Peers, "chunks">;
   /** This worker's address, which gives its copies their place in that order. */
   readonly place: () => Place;
 };
@@ -48,7 +48,7 @@ export async function dropCopy(
     const usesBefore = store.usesOf(blockId);
     try {
       // The other worker compares each page with its checksum.
-      await peers.readBlock(source, { blockId, offsetBytes: 0, lengthBytes }, async () => {});
+      for await (const _ of peers.chunks(source, { blockId, offset: 0, length: lengthBytes }));
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       throw stays(`${name} does not give its copy: ${error.message}`, error);
