@@ -436,7 +436,7 @@ async function statusOf(cluster: LocalCluster, node: LocalNode, urlOf: WebUrlOf)
   return { line, degradedWorkers: (health?.isServing && health.degradedWorkers) || [] };
 }
 
-/** Returns 0 when all processes run and serve, and no worker is degraded; otherwise 1. */
+/** Returns 0 when all processes run and serve, otherwise 1. */
 async function status(dir: string, context: LocalContext): Promise<number> {
   const cluster = existingCluster(context, dir);
   context.say(`Cluster in ${cluster.dir}`);
@@ -452,7 +452,7 @@ async function status(dir: string, context: LocalContext): Promise<number> {
   for (const line of lines) context.say(line);
   for (const { kind, identity } of runningGateways(cluster.dir))
     context.say(`${kind.padEnd(10)}${"running".padEnd(11)}pid ${identity.pid}`);
-  return lines.some((line) => /\b(down|no answer|not ready|degraded)\b/.test(line)) ? 1 : 0;
+  return lines.some((line) => /\b(down|no answer|not ready)\b/.test(line)) ? 1 : 0;
 }
 
 /**

@@ -38,10 +38,10 @@ export class Ejections {
     this.#spansHosts = all.some(({ host }) => host !== all[0]?.host);
   }
 
-  /** An ejected worker still serves what it holds, unless its link is the cause. */
-  avoids(address: string, isHolder: boolean): boolean {
+  /** An ejected worker still serves what it holds, unless that must cross its slow link. */
+  avoids(address: string, isHolder: boolean, isLocal = false): boolean {
     const cause = this.#workers.get(address)?.ejection;
-    return isHolder ? cause === "link" : cause !== undefined;
+    return cause === "link" ? !isLocal : cause !== undefined && !isHolder;
   }
 
   noteWait(address: string): void {

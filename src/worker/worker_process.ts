@@ -232,14 +232,14 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
       counters.blocksCached++;
       counters.bytesCached += event.lengthBytes;
     }
-    if (event.kind === "directoryRestored") {
-      unlocks.push(lockFolders([event.path]));
-      running?.noteRestored(event.path);
-    }
+    if (event.kind === "directoryRestored") running?.noteRestored(event.path);
     deps.onEvent(event);
   };
   let running: Running | null = null;
   const unlocks: (() => void)[] = [];
+  const lock = (folder: string) => {
+    unlocks.push(lockFolders([folder]));
+  };
   const unlock = () => {
     for (const one of unlocks.splice(0)) one();
   };
@@ -247,10 +247,12 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
     async start() {
       invariant(running === null, "a worker is started once");
       unlocks.push(lockFolders(foldersOf(options)));
-      running = await open(options, deps, counters, onEvent).catch((error: unknown) => {
-        unlock();
-        throw error;
-      });
+      running = await open(options, { ...deps, lock }, counters, onEvent).catch(
+        (error: unknown) => {
+          unlock();
+          throw error;
+        },
+      );
       return { rpcPort: running.rpcPort };
     },
     status() {
@@ -302,7 +304,7 @@ function addressOf(options: WorkerOptions, rpcPort: number): WorkerNetAddress {
 
 async function open(
   options: WorkerOptions,
-  deps: WorkerDeps,
+  deps: WorkerDeps & { readonly lock: (folder: string) => void },
   counters: WorkerCounters,
   onEvent: (event: WorkerEvent) => void,
 ): Promise<Running> {
@@ -335,6 +337,10 @@ async function open(
     options: checkedStorage(options),
     disk: deps.disk ?? nodeDisk(),
     overwrittenBy: (blockId) => files.overwrittenBy(blockId),
+    reclaim(folder) {
+      home.requireOwn(folder);
+      deps.lock(folder);
+    },
     ...{ kernels, slots, files: ownFiles, clock, timers, onEvent },
   });
   let address = addressOf(options, options.rpcPort);

@@ -285,12 +285,8 @@ export class BlockReader {
     return liveness.unlessLeft(address, reading, () => this.#isStalled(source));
   }
 
-  /** A replica on this host does not cross the link. */
   #isAvoided(source: ReadSource): boolean {
-    const { isHolder, isLocal } = source;
-    return (
-      !(isHolder && isLocal) && this.#context.workers.ejections.avoids(keyOf(source), isHolder)
-    );
+    return this.#context.workers.ejections.avoids(keyOf(source), source.isHolder, source.isLocal);
   }
 
   #promising(sources: readonly Source[]): Source[] {
@@ -467,7 +463,7 @@ export class BlockReader {
     const { id } = this.#range;
     const [best] = sources;
     if (best === undefined) return sources;
-    const address = localRelay({ id, best }, workers, here);
+    const address = localRelay({ id, best }, await this.#context.workers.list(this.#signal), here);
     if (address === null || !(await cachesPassively(this.#file.path, this.#signal)))
       return sources.with(0, { routing: Routing.FORWARD, ...best });
     const [owner] = byOwnership(id, workers);

@@ -124,7 +124,7 @@ export function readSources(
 
 /**
  * The worker of this host through which a stored block can be read; null if there is none, or all
- * workers are on this host.
+ * workers are on this host. Behind a slow link, its replicas are worth all the more.
  */
 export function localRelay(
   block: { readonly id: bigint; readonly best: ReadSource },
@@ -134,7 +134,9 @@ export function localRelay(
   const local = workers.filter((one) => one.isLive && isLocal(one.address, here));
   if (local.length === workers.length) return null;
   if (block.best.isLocal) return block.best.address;
-  const able = local.filter(({ placementId }) => placementId !== undefined);
+  const able = local.filter(
+    ({ placementId, ejection = "link" }) => placementId !== undefined && ejection === "link",
+  );
   return byOwnership(block.id, able)[0]?.address ?? null;
 }
 

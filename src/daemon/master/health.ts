@@ -36,6 +36,11 @@ const COUNT_PAUSE_MS = 20;
 /** Workers that started this shortly before a master belong to the same start of the cluster. */
 const SAME_START_MS = 60_000;
 
+/** A store is not down because one worker cannot reach it. */
+function withoutFailure(metric: Reported): Reported {
+  return { ...metric, tags: new Map([...metric.tags].filter(([name]) => name !== "failure")) };
+}
+
 export class MasterHealth {
   readonly activity: Activity;
   readonly usage: MasterUsage;
@@ -82,7 +87,12 @@ export class MasterHealth {
         .some(
           ({ id, startedMs }) => id === workerId && startedMs < this.#startedMs - SAME_START_MS,
         );
-    this.activity.report(String(workerId), metrics, hasPast);
+    const isCutOff = this.#parts.workerHealth.isCutOff(workerId);
+    this.activity.report(
+      String(workerId),
+      isCutOff ? metrics.map(withoutFailure) : metrics,
+      hasPast,
+    );
   }
 
   /** Alluxio's clients report to the leader how their counters grew since their last report. */

@@ -146,6 +146,13 @@ export class HomeCluster {
     }
   }
 
+  /** @throws RockpoolError FAILED_PRECONDITION when a folder names another cluster by now */
+  requireOwn(path: string): void {
+    const id = readId(join(path, CLUSTER_FILE));
+    if (id !== null && ![...this.#ids.values()].includes(id))
+      throw new RockpoolError("FAILED_PRECONDITION", `${path} belongs to cluster ${id}`);
+  }
+
   /** Has the cluster noted again, since a folder may have been emptied. */
   noteRestored(): void {
     this.#isNoted = false;

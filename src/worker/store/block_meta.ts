@@ -170,16 +170,17 @@ export class BlockDirectory {
     return (await this.#disk.modifiedMsOf(join(this.root, "checksums"))) !== null;
   }
 
-  /**
-   * Prepares a directory that has failed. Its packed and partial blocks must be off the list.
-   * @throws RockpoolError while it cannot be written
-   */
-  async restore(): Promise<void> {
+  /** Makes the missing folders. @throws RockpoolError while they cannot be written */
+  async requireWritable(): Promise<void> {
     await this.#disk.makeDirectory(this.root, 0o755);
     await this.#makeFolders();
     const probe = join(this.root, "temp", "probe");
     await (await this.#disk.open(probe, "create")).close();
     await this.#disk.remove(probe);
+  }
+
+  /** Prepares a directory that has failed. Its packed and partial blocks must be off the list. */
+  async restore(): Promise<void> {
     await this.packs.close();
     [this.#spares.length, this.#spareBytes] = [0, 0];
     await this.#empty(["packs", "partial", "spare"]);

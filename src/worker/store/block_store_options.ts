@@ -73,6 +73,11 @@ export type BlockStoreDeps = {
   readonly files: FileStatePort;
   /** See `FileStates`. Left out: no writer displaces a block that may be the only replica. */
   readonly overwrittenBy?: (blockId: BlockId) => Promise<readonly BlockId[]>;
+  /**
+   * Called before a folder that had failed is used again.
+   * @throws RockpoolError when it is another worker's or cluster's by now
+   */
+  readonly reclaim?: (folder: string) => void;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly onEvent: (event: BlockStoreEvent) => void;

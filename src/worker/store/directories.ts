@@ -35,7 +35,8 @@ export class Directories {
   readonly #faults: readonly FaultWindow[];
   readonly #quotas: DirectoryQuotas;
   readonly #disk: Disk;
-  readonly #ramDisks = new Set<number>();
+  readonly #devices: (number | undefined)[] = [];
+  readonly #damaged = new Set<number>();
   readonly #caches: readonly PageCache[];
 
   /** @param onFailing called when a directory's device has failed several times */
@@ -66,6 +67,7 @@ export class Directories {
     );
     this.#files = all.map(({ path }, index) => {
       const disk = watchedDisk(deps.disk, (error) => {
+        if (error.status === "DATA_LOSS") this.#damaged.add(index);
         if (this.#faults[index]?.record() === true) deps.onFailing(index, error);
       });
       return new BlockDirectory({ path, disk, kernels: deps.kernels, isSynced });
@@ -80,18 +82,25 @@ export class Directories {
 
   /** To be called before the blocks are opened. */
   async findCached(): Promise<void> {
-    for (const [index, { root }] of this.#files.entries())
-      if (await this.#disk.isInMemory?.(root)) this.#ramDisks.add(index);
-    for (const index of this.#ramDisks) this.#caches[index]?.assumeAll();
+    for (const [index, { root }] of this.#files.entries()) {
+      if (await this.#disk.isInMemory?.(root)) this.#caches[index]?.assumeAll();
+      this.#devices[index] = await this.#deviceOf(root);
+    }
   }
 
-  /** Whether blocks would now fill the disk below the mount point of a RAM disk. */
-  async hasLostRamDisk(index: number): Promise<boolean> {
-    if (!this.#ramDisks.has(index)) return false;
-    let path = this.at(index).root;
-    while ((await this.#disk.modifiedMsOf(path)) === null && path !== dirname(path))
-      path = dirname(path);
-    return !(await this.#disk.isInMemory?.(path));
+  /** False once its disk is unmounted: blocks would fill the disk below the mount point. */
+  async isOnItsDevice(index: number): Promise<boolean> {
+    return (await this.#deviceOf(this.at(index).root)) === this.#devices[index];
+  }
+
+  async #deviceOf(path: string): Promise<number | undefined> {
+    const device = await this.#disk.deviceOf?.(path);
+    if (device !== null) return device;
+    return path === dirname(path) ? undefined : this.#deviceOf(dirname(path));
+  }
+
+  hasHadIoErrors(index: number): boolean {
+    return this.#damaged.has(index);
   }
 
   /** Notes that a block was written, and so is in the system's page cache. */

@@ -11,11 +11,11 @@ const BYTES = pattern(1000, 1);
 
 function faultyDisk() {
   const real = nodeDisk();
-  const state = { refusal: null as StatusName | null, freeBytes: Infinity, isInMemory: false };
+  const state = { refusal: null as StatusName | null, freeBytes: Infinity, device: 1 };
   const disk: Disk = {
     ...real,
     freeBytes: async () => state.freeBytes,
-    isInMemory: async () => state.isInMemory,
+    deviceOf: async () => state.device,
     open: (path, mode) =>
       state.refusal === null || mode === "read"
         ? real.open(path, mode)
@@ -31,26 +31,23 @@ async function checkTwice({ health }: BlockStore): Promise<boolean> {
 }
 
 for (const isUnmounted of [false, true])
-  test(
-    isUnmounted ? "an unmounted RAM disk is not replaced" : "an emptied folder is used again",
-    () =>
-      inFolder(async (folder) => {
-        const { disk, state } = faultyDisk();
-        state.isInMemory = true;
-        const store = await open(folder, disk);
-        const fill = () => Promise.all([write(store, id(1), BYTES), cache(store, id(2), BYTES)]);
-        await fill();
-        rmSync(join(folder.path, "alluxioworker"), { recursive: true });
-        state.isInMemory = !isUnmounted;
-        assert.deepEqual([await checkTwice(store), store.usedBytes], [!isUnmounted, 0]);
-        state.isInMemory = true;
-        await store.health.check();
-        await fill();
-        await store.close();
-        const again = await open(folder);
-        for (const n of [1, 2]) assert.deepEqual(await read(again, id(n)), BYTES);
-        await again.close();
-      }),
+  test(isUnmounted ? "an unmounted disk is not replaced" : "an emptied folder is used again", () =>
+    inFolder(async (folder) => {
+      const { disk, state } = faultyDisk();
+      const store = await open(folder, disk);
+      const fill = () => Promise.all([write(store, id(1), BYTES), cache(store, id(2), BYTES)]);
+      await fill();
+      rmSync(join(folder.path, "alluxioworker"), { recursive: true });
+      state.device = isUnmounted ? 2 : 1;
+      assert.deepEqual([await checkTwice(store), store.usedBytes], [!isUnmounted, 0]);
+      state.device = 1;
+      await store.health.check();
+      await fill();
+      await store.close();
+      const again = await open(folder);
+      for (const n of [1, 2]) assert.deepEqual(await read(again, id(n)), BYTES);
+      await again.close();
+    }),
   );
 
 for (const [refusal, returns] of [

@@ -3,7 +3,7 @@
  *
  *     fault                         ends
  *     others have filled the disk   when there is space again
- *     emptied, or not writable      when its folders can be made and written
+ *     emptied, or not writable      when its folders can be made and written, on the same device
  *     I/O errors                    with a restart, since such a disk must get no only replicas
  *     failed at the start           with a restart, since its blocks may be another cluster's
  * @module
@@ -12,6 +12,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { formatSize } from "../../common/units.ts";
 import type { Timer, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
+import type { BlockStoreDeps } from "./block_store_options.ts";
 import type { Directories } from "./directories.ts";
 import type { DirectoryQuotas } from "./directory_quotas.ts";
 import { type Disk, unlessOfDisk } from "./disk.ts";
@@ -22,7 +23,7 @@ const USABLE_SHARE_MIN = 0.25;
 /** …and has less free. Evictions must not end that state. */
 const FREE_BYTES = { toEnter: 8 * 1024 * 1024, toLeave: 1024 * 1024 * 1024 };
 
-type Parts = {
+type Parts = Pick<BlockStoreDeps, "reclaim"> & {
   readonly directories: Directories;
   readonly quotas: DirectoryQuotas;
   readonly disk: Disk;
@@ -57,8 +58,9 @@ export class DirectoryHealth {
 
   /** Call once the directory's blocks are off the list. */
   noteLost(directory: number, error: RockpoolError, isAtStart: boolean): void {
-    const kind = isAtStart || error.status === "DATA_LOSS" ? "permanent" : "unwritable";
-    const { root } = this.#parts.directories.at(directory);
+    const { directories } = this.#parts;
+    const kind = isAtStart || directories.hasHadIoErrors(directory) ? "permanent" : "unwritable";
+    const { root } = directories.at(directory);
     const until = kind === "permanent" ? " until a restart" : "";
     this.#faults.set(directory, { kind, text: `${root} is unusable${until}: ${error.message}` });
   }
@@ -107,9 +109,11 @@ export class DirectoryHealth {
   }
 
   async #restore(directory: number): Promise<void> {
-    const { directories, quotas, relist, onEvent } = this.#parts;
-    if (await directories.hasLostRamDisk(directory)) return;
+    const { directories, quotas, reclaim, relist, onEvent } = this.#parts;
+    if (!(await directories.isOnItsDevice(directory))) return;
     const files = directories.at(directory);
+    await files.requireWritable();
+    reclaim?.(files.root);
     await files.restore();
     await relist(directory);
     if (this.#isClosed) return;

@@ -62,6 +62,8 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** Whether a path is on a file system in memory. Left out: it is not known. */
   isInMemory?(path: string): Promise<boolean>;
+  /** The device of a path; null when it is missing. Left out: there is only one. */
+  deviceOf?(path: string): Promise<number | null>;
   /** Bytes of memory that the system could use to cache files. Left out: none. */
   freeMemory?(): number;
   /** Grows when this process reads from a device. Null or left out: it is not known. */
@@ -350,6 +352,11 @@ export function nodeDisk(): Disk {
       const { fsRead, fsWrite } = process.resourceUsage();
       return fsRead + fsWrite > 0 ? fsRead : null;
     },
+    deviceOf: (path) =>
+      fsp.stat(path).then(
+        ({ dev }) => dev,
+        () => null,
+      ),
     isInMemory: async (path) => {
       const stats = await fsp.statfs(path).catch(() => null);
       return stats !== null && MEMORY_TYPES.has(stats.type);

@@ -100,6 +100,15 @@ export class WorkerHealth {
     return fault ? this.#nowMs - fault.sinceMs : null;
   }
 
+  isCutOff(id: WorkerId): boolean {
+    return (
+      this.#checks
+        .get(id)
+        ?.faults()
+        .some(({ cause }) => cause === "store") ?? false
+    );
+  }
+
   /** Includes failed directories of workers that have others left. */
   degraded(): DegradedWorker[] {
     return this.#live().flatMap((worker) => {
@@ -256,6 +265,7 @@ export class WorkerHealth {
     const { calls, world, isServing } = this.#parts;
     const others = (isServing() ? this.#live() : [])
       .filter(({ address, isSilent }) => !isSilent && address.host !== suspect.host)
+      .filter(({ id }) => this.#checksOf(id).condition !== null) // older workers cannot probe
       .map(({ id, address }) => {
         const rank = this.#checksOf(id).faults().length + world.random.uint32() / 2 ** 32;
         return { address, rank };

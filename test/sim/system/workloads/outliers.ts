@@ -109,6 +109,10 @@ export class Outliers implements Workload {
   /** @param degrade returns the repair */
   async #ejects(cause: FaultCause, degrade: (worker: Process) => () => void): Promise<void> {
     const worker = this.#context.dice.pick(this.#workers);
+    await eventually("all workers are offered", async () => {
+      return (await this.#offeredHosts()).length === this.#workers.length;
+    });
+    await this.#read(this.#stored());
     const only = await this.#writtenOn(worker.name);
     assert.ok(only.hosts.includes(worker.name));
     const repair = degrade(worker);
