@@ -14,6 +14,15 @@ export const FAULT_NAMES: Readonly<Record<FaultCause, string>> = {
   disk: "full or failed cache disk",
 };
 
+/** One fault of a worker that answers. */
+export type DegradedWorker = {
+  /** Its RPC address. */
+  readonly worker: string;
+  readonly cause: FaultCause;
+  readonly text: string;
+  readonly isEjected: boolean;
+};
+
 export type Ejectable = { readonly ejection?: FaultCause | undefined };
 
 /** A newer leader's cause counts as the mildest one. */

@@ -3,21 +3,12 @@
  * `info report`, `doctor` and the metrics all show this one document.
  * @module
  */
-import type { FaultCause } from "../common/worker_faults.ts";
+import type { DegradedWorker } from "../common/worker_faults.ts";
 
 export type Problem = {
   readonly severity: "error" | "warning";
   readonly text: string;
   readonly remedy: string;
-};
-
-/** One fault of a worker that answers. */
-export type DegradedWorker = {
-  /** Its RPC address. */
-  readonly worker: string;
-  readonly cause: FaultCause;
-  readonly text: string;
-  readonly isEjected: boolean;
 };
 
 export type CacheUse = {

@@ -4,7 +4,8 @@
  * Only types, shared with the pages. Ids are strings, since JavaScript numbers cannot hold 64 bits.
  * @module
  */
-import type { DegradedWorker } from "../telemetry/health_report.ts";
+import type { DegradedWorker } from "../common/worker_faults.ts";
+
 export type Leader = {
   /** host:port of its RPC port. */
   readonly rpc: string;

@@ -10,6 +10,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { WorkerId } from "../../common/ids.ts";
+import type { DegradedWorker } from "../../common/worker_faults.ts";
 import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
 import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
 import { problemsOf } from "../../master/health/problems.ts";
@@ -19,12 +20,7 @@ import { propertiesOf } from "../../master/model/mount_table.ts";
 import type { FileUsage } from "../../proto/gen/file_usage.ts";
 import type { CallContext } from "../../rpc/service.ts";
 import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
-import type {
-  Backlog,
-  DegradedWorker,
-  HealthReport,
-  StoreHealth,
-} from "../../telemetry/health_report.ts";
+import type { Backlog, HealthReport, StoreHealth } from "../../telemetry/health_report.ts";
 import type { MasterStatus } from "../../web/api_types.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { MasterParts } from "./parts.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 
+import type { DegradedWorker } from "../../common/worker_faults.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
-import type { DegradedWorker } from "../../telemetry/health_report.ts";
 import type { Family, Reading } from "../../telemetry/metrics.ts";
 import type { DaemonContext } from "../daemon.ts";
 import type { MasterHealth } from "./health.ts";

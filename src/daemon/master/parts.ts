@@ -6,6 +6,7 @@
 import type { BlockId } from "../../common/ids.ts";
 import { rootUnderStore } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
+import { formatHostPort } from "../../conf/key_spec.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { doWorkersCheckUsers } from "../../conf/security_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
@@ -253,6 +254,7 @@ function createWorkerHealth(
   return new WorkerHealth({
     calls,
     world,
+    nameOf: ({ address }) => formatHostPort({ host: address.host, port: address.rpcPort }),
     workers: () => late.blocks?.workers() ?? [],
     isServing: () => journal.isServing(),
     limits: () => ({

@@ -2,13 +2,10 @@
  * Decides which states of a cluster need an operator.
  * @module
  */
+
 import { formatSize } from "../../common/units.ts";
-import type {
-  Backlog,
-  DegradedWorker,
-  Problem,
-  StoreHealth,
-} from "../../telemetry/health_report.ts";
+import type { DegradedWorker } from "../../common/worker_faults.ts";
+import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_report.ts";
 
 /** The same as in conf/alerts.yml. */
 const BACKLOG_AGE_MAX_MS = 600_000;

@@ -259,6 +259,10 @@ export class SimulatedCluster implements Target {
     this.#nemesis.onChange = listener;
   }
 
+  get workerProcesses() {
+    return this.#workers.map(({ process }) => process);
+  }
+
   /** Makes the workers evict all that they may. */
   async fillCaches(share?: number): Promise<void> {
     this.#ports ??= this.connectPorts("member");

@@ -7,14 +7,16 @@ import type { WorkerId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
 import { mustResend } from "../../../common/staging.ts";
 import type { Timers } from "../../../world/ports.ts";
-import type { WorkerHealth } from "../../workers/health/worker_health.ts";
 import type { PersistTask } from "./persist_task.ts";
 
 const CHECK_EVERY_MS = 5000;
 /** An upload is costly to repeat, so its worker must have failed a second probe. */
 const CUT_OFF_MS_MIN = 12_000;
 
-export type StoreHealth = Pick<WorkerHealth, "suspectStore" | "cutOffMs">;
+export type StoreHealth = {
+  suspectStore(id: WorkerId, place: { mountId: bigint; ufsPath: string }, use: "upload"): void;
+  cutOffMs(id: WorkerId, mountId: bigint): number | null;
+};
 type Upload = {
   readonly workerId: WorkerId;
   readonly task: PersistTask;

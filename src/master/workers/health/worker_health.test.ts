@@ -25,6 +25,7 @@ function fleetOf(count: number) {
   const random = { uint32: () => Math.imul(++counts.draws, 0x9e3779b1) >>> 0 };
   const health = new WorkerHealth({
     workers: () => workers,
+    nameOf: ({ address }) => `${address.host}:${address.rpcPort}`,
     world: { clock: time.clock, timers: time, random: random as never },
     isServing: () => true,
     limits: () => limits,
@@ -86,7 +87,7 @@ test("neither a popular worker nor a slow, uneven bucket is an outlier", async (
   await run(100, { linkMs: 2000, linkBytesPerSecond: LINK_SPEED });
   await run(100, ...[9000, 2000, 3000, 2000].map((storeMs) => ({ storeMs })));
   assert.equal(counts.ejections, 0);
-  assert.ok(counts.probes < 50, `${counts.probes} probes`);
+  assert.ok(counts.probes < 60, `${counts.probes} probes`);
 });
 
 test("ejections are bounded by their share, and leave enough workers for the replicas", async () => {

@@ -14,10 +14,12 @@
 import type { WorkerId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
 import { formatSize } from "../../../common/units.ts";
-import { FAULT_CAUSES, type FaultCause } from "../../../common/worker_faults.ts";
-import { formatHostPort } from "../../../conf/key_spec.ts";
+import {
+  type DegradedWorker,
+  FAULT_CAUSES,
+  type FaultCause,
+} from "../../../common/worker_faults.ts";
 import type { WorkerCondition } from "../../../proto/gen/worker_condition.ts";
-import type { DegradedWorker } from "../../../telemetry/health_report.ts";
 import type { World } from "../../../world/ports.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 import { Check } from "./check.ts";
@@ -45,6 +47,7 @@ export type HealthEvent =
 
 type Parts = {
   readonly workers: () => readonly WorkerInfo[];
+  readonly nameOf: (worker: WorkerInfo) => string;
   readonly calls: ProbeCalls;
   readonly world: Pick<World, "clock" | "timers" | "random">;
   readonly isServing: () => boolean;
@@ -73,9 +76,6 @@ class Checks {
     );
   }
 }
-
-const nameOf = ({ address }: WorkerInfo) =>
-  formatHostPort({ host: address.host, port: address.rpcPort });
 
 export class WorkerHealth {
   readonly #parts: Parts;
@@ -111,6 +111,7 @@ export class WorkerHealth {
 
   /** Includes failed directories of workers that have others left. */
   degraded(): DegradedWorker[] {
+    const { nameOf } = this.#parts;
     return this.#live().flatMap((worker) => {
       const checks = this.#checksOf(worker.id);
       const partial = checks.disk.fault === null ? (checks.condition?.diskFaults ?? []) : [];
@@ -197,7 +198,7 @@ export class WorkerHealth {
   }
 
   #eject(workers: readonly WorkerInfo[]): void {
-    const { limits, onEvent } = this.#parts;
+    const { limits, nameOf, onEvent } = this.#parts;
     const faulty = workers.flatMap((worker) => {
       const [fault] = this.#checksOf(worker.id).faults();
       return fault === undefined ? [] : { fault, ...worker };

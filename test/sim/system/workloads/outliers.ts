@@ -10,7 +10,7 @@ import type { FaultCause } from "../../../../src/common/worker_faults.ts";
 import { BlockMasterClientService } from "../../../../src/proto/gen/block_master.ts";
 import { bytesOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
-import { machine, type Process } from "../machine/machine.ts";
+import type { Process } from "../machine/machine.ts";
 import { type Context, eventually, Remote, type Steps, type Workload } from "./workload.ts";
 
 /** Reads wait, but pings are answered in time. */
@@ -52,7 +52,7 @@ export class Outliers implements Workload {
   }
 
   get #workers(): Process[] {
-    return machine().processes.filter((one) => one.isAlive && /^worker/.test(one.name));
+    return this.#context.cluster.workerProcesses;
   }
 
   #cutOff({ name }: Process): () => void {
@@ -109,10 +109,6 @@ export class Outliers implements Workload {
   /** @param degrade returns the repair */
   async #ejects(cause: FaultCause, degrade: (worker: Process) => () => void): Promise<void> {
     const worker = this.#context.dice.pick(this.#workers);
-    await eventually("all workers are offered", async () => {
-      return (await this.#offeredHosts()).length === this.#workers.length;
-    });
-    await this.#read(this.#stored());
     const only = await this.#writtenOn(worker.name);
     assert.ok(only.hosts.includes(worker.name));
     const repair = degrade(worker);
