@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { StagedObject } from "../../../common/staging.ts";
+import { PUT_LEASE_MS, type StagedObject } from "../../../common/staging.ts";
 import { S3Bucket } from "../../../ufs/s3/s3_client.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { expectedEtagOf } from "../../../ufs/s3/s3_staging.ts";
@@ -52,6 +52,7 @@ for (const fate of ["doneAndLost", "lost", "lostAndDoneLater"] as const)
     s3.onAsk = () => {};
     const next = master.takeOver();
     await failed;
+    if (fate !== "doneAndLost") next.world.pass(2 * PUT_LEASE_MS); // a worker might be sending
     await until(() => next.state.view.intents(0, 1).length === 0);
     if (fate !== "doneAndLost") await persist(next);
     assert.equal(
