@@ -22,6 +22,7 @@ export const BUILT_IN = {
   persistWaitMs: 0,
   mayOverflow: false,
   cachesPassively: true,
+  cachesAbsence: false,
 } as const satisfies Defaults;
 /** The masters know theirs of how old an answer may be. */
 export type Defaults = Readonly<Required<Omit<DefaultsAtPath, "syncIntervalMs">>>;

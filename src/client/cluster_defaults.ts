@@ -71,6 +71,7 @@ export function typedDefaults(properties: Lookup): DefaultsAtPath {
     replicationMax: read("alluxio.user.file.replication.max", integerOf),
     replicationDurable: read("alluxio.user.file.replication.durable", integerOf),
     cachesPassively: read("alluxio.user.file.passive.cache.enabled", booleanOf),
+    cachesAbsence: read("rockpool.user.metadata.negative.cache", booleanOf),
     persistsOnRename: read("alluxio.user.file.persist.on.rename", booleanOf),
     persistWaitMs: read("alluxio.user.file.persistence.initial.wait.time", parseDurationMs),
     mayOverflow: read("alluxio.user.file.ufs.tier.enabled", booleanOf),

@@ -265,6 +265,11 @@ export class FileSystem {
     return (await this.#defaultsAt(path, signalOf(options))).writeType;
   }
 
+  /** Whether the masters cache missing names at a path. */
+  async cachesAbsenceAt(path: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#defaultsAt(path, signalOf(options))).cachesAbsence;
+  }
+
   /** The default read type at a path. */
   async readTypeAt(path: string, options: CallOptions = {}): Promise<ReadType> {
     return (await this.#defaultsAt(path, signalOf(options))).readType;

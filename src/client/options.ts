@@ -271,6 +271,8 @@ export type DefaultsAtPath = {
   readonly ttlAction?: TtlAction;
   /** Whether the worker of this host keeps extra replicas of what is read from other hosts. */
   readonly cachesPassively?: boolean;
+  /** The masters cache missing names. Only their own setting turns that on. */
+  readonly cachesAbsence?: boolean;
   /** A rename persists files that are only in the cache. */
   readonly persistsOnRename?: boolean;
   /**

@@ -5,7 +5,7 @@
 
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import { hasReason, isRockpoolError } from "../common/errors.ts";
+import { hasReason, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { FileType } from "../common/posix.ts";
 import { Deferrals } from "./files/deferred_attributes.ts";
 import type { OpenFiles } from "./files/open_files.ts";
@@ -21,6 +21,7 @@ import { checkStorable } from "./names/storable_names.ts";
 import { type Known, type View, WRITE } from "./names/view.ts";
 
 const TYPES = Object.keys(FILE_TYPE) as FileType[];
+const NO_SUCH_NAME = new RockpoolError("NOT_FOUND", "The directory has no such name");
 
 /**
  * The nodes that the names of a removal or rename must still lead to. In a retry the kernel has
@@ -47,14 +48,21 @@ export class Tree {
   async lookup(actor: Actor, parent: Node, name: string): Promise<Entry> {
     const view = this.#view;
     const known =
-      (await view.leased(actor, parent, name)) ??
-      (await view.lookup(actor, parent, name).catch((error: unknown) => {
-        if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
-        throw error;
-      }));
+      (await view.leased(actor, parent, name)) ?? (await this.#find(actor, parent, name));
     const node = known.status.isDirectory ? view.nodes.find(known.status) : undefined;
     if (node !== undefined && node.path !== known.status.path) view.retries.noteMoved(actor);
     return view.entryOf(view.nodeAt(parent, name, known), known);
+  }
+
+  async #find(actor: Actor, parent: Node, name: string): Promise<Known> {
+    const view = this.#view;
+    try {
+      if (await view.lacks(actor, parent, name)) throw NO_SUCH_NAME;
+      return await view.lookup(actor, parent, name);
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
+      throw error;
+    }
   }
 
   /** @param others further nodes whose paths `make` uses */
@@ -67,7 +75,8 @@ export class Tree {
   ): Promise<Entry> {
     const view = this.#view;
     await checkStorable(view, actor, parent, name);
-    const status = await view.address.byName(actor, [parent, ...others], (files) =>
+    const maker = await view.announcing(actor, parent, name);
+    const status = await view.address.byName(maker, [parent, ...others], (files) =>
       make(files, childPath(parent.path, name)),
     );
     view.changed(parent);
@@ -77,9 +86,12 @@ export class Tree {
   }
 
   makeDirectory(actor: Actor, parent: Node, { name, mode }: OperationOf<"makeDirectory">) {
-    return this.#make(actor, parent, name, (files, path) =>
-      files.posix.mkdir(path, { mode: mode & 0o7777 }),
-    );
+    return this.#make(actor, parent, name, async (files, path) => {
+      const cachesAbsence = await files.cachesAbsenceAt(path);
+      const status = await files.posix.mkdir(path, { mode: mode & 0o7777 });
+      if (cachesAbsence) this.#view.noteCreated(actor, path);
+      return status;
+    });
   }
 
   makeFile(actor: Actor, parent: Node, { name, mode: bits, device }: OperationOf<"makeFile">) {
@@ -163,8 +175,9 @@ export class Tree {
     };
     const rename = (files: FileSystem) => files.rename(childPath(parent.path, name), to(), options);
     const guarded = [parent, toParent, ...expected(actor, node, replaced)];
+    const mover = await this.#view.announcing(actor, toParent, toName);
     const move = () =>
-      address.byName(actor, guarded, rename).catch((error: unknown) => {
+      address.byName(mover, guarded, rename).catch((error: unknown) => {
         if (hasReason(error, "CROSS_MOUNT") && node !== undefined)
           this.#directories.syncAtOpen(node);
         throw error;
@@ -213,7 +226,7 @@ export class Tree {
     if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
     node.open?.observe(status, asked.askedAt);
     view.changed(node);
-    return view.learn(node, { status, ...view.asking(actor.identity) });
+    return view.learn(node, { status, isOfChange: true, ...view.asking(actor.identity) });
   }
 
   /** @throws FuseError EACCES */

@@ -17,6 +17,7 @@ import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../common/renewal_polic
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryLease } from "./directory_lease.ts";
+import type { Announcement } from "./guard.ts";
 import type { LeasedPage } from "./leased_page.ts";
 import type { Session, Watch } from "./session.ts";
 import type { Purpose } from "./sessions.ts";
@@ -107,6 +108,33 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     if (!isUnchanged && this.#isLive(directory, lease) && this.#noteMiss(user, directory, name))
       this.#backOff(directory);
     return null;
+  }
+
+  /** Whether a name is missing in a directory that was leased when it was empty. Follows `find`. */
+  async lacks(user: User, path: Path, nodeId: bigint, name: string): Promise<boolean> {
+    const directory = this.#directories.get(keyOf(user, path));
+    const lease = directory?.lease;
+    if (!directory || !lease?.provesAbsence(performance.now())) return false;
+    const page = lease.first;
+    if (page.nodeId !== nodeId || !(await this.#isCurrent(directory, lease, page, name)))
+      return false;
+    mark("directoryLease.absent");
+    directory.missCount = 0; // a newer page would not prove that
+    return true;
+  }
+
+  /** The next lookup in a directory that this client has just created leases it. */
+  noteCreated(user: User, path: Path): void {
+    const directory = this.#directoryAt(user, path);
+    if (directory === null) return;
+    this.#release(directory);
+    directory.creditHits = CALLS_PER_PAGE;
+  }
+
+  /** For the guard of a call that creates a name, which otherwise ends the proof of `lacks`. */
+  async announce(user: User, path: Path, name: string): Promise<Announcement | undefined> {
+    if (!this.#directories.get(keyOf(user, path))?.lease?.first.provesAbsence) return undefined;
+    return (await this.#source.session()).announce(path, name);
   }
 
   /** A page of a listing. Null: ask the masters for a plain one. */

@@ -17,6 +17,7 @@ export class DirectoryLease {
   readonly #pages: LeasedPage[] = [];
   readonly policy = new RenewalPolicy();
   #durationMs = 0;
+  #absentUntilMs = 0;
 
   constructor(first: LeasedPage) {
     this.watch = first.watch;
@@ -65,11 +66,22 @@ export class DirectoryLease {
     this.policy.noteRenewal(answer.sentMs, nowMs, answer.watch.endMs);
   }
 
-  #extend({ sentMs, watch: { endMs }, watchedUntilMs, childCount }: LeasedPage): void {
+  #extend({
+    sentMs,
+    watch: { endMs },
+    watchedUntilMs,
+    childCount,
+    absentUntilMs,
+  }: LeasedPage): void {
+    this.#absentUntilMs = absentUntilMs;
     this.watch = { ...this.watch, endMs };
     this.watchedUntilMs = watchedUntilMs;
     this.#durationMs = Math.max(this.#durationMs, endMs - sentMs);
     this.policy.childCount = childCount;
+  }
+
+  provesAbsence(nowMs: number): boolean {
+    return this.first.provesAbsence && nowMs < this.#absentUntilMs;
   }
 
   isDue(nowMs: number): boolean {

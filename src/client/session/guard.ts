@@ -9,6 +9,13 @@ export type OperationId = {
   readonly leastSignificantBits: bigint;
 };
 
+/** See `Session.announce`. */
+export type Announcement = {
+  readonly sessionId: bigint;
+  readonly path: string;
+  readonly stamp: number;
+};
+
 export type Guard = {
   /** Changes fail with the reason SESSION_ENDED once this session has ended. */
   readonly sessionId?: bigint | undefined;
@@ -16,6 +23,7 @@ export type Guard = {
   readonly nodes?: readonly { readonly path: string; readonly nodeId: bigint }[];
   /** In place of a random id: of the changes of one kind that carry it, only the first is made. */
   readonly operationId?: OperationId | undefined;
+  readonly announcement?: Announcement | undefined;
 };
 
 type Options = { readonly options?: Options; readonly commonOptions?: object };

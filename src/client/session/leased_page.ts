@@ -81,6 +81,9 @@ export class LeasedPage {
   readonly watch: Watch;
   /** The leader watches the directory for longer, and the lease can be extended meanwhile. */
   readonly watchedUntilMs: number;
+  /** Whether all names are missing, unless they are recalled. */
+  readonly provesAbsence: boolean;
+  readonly absentUntilMs: number;
   readonly plan: PrefetchPlan;
   #rows: Buffer;
   readonly #offsets: Uint32Array;
@@ -91,7 +94,7 @@ export class LeasedPage {
     answer: LeaseDirectoryResponse,
     sentMs: number,
   ) {
-    const { names, rows, durationMs } = answer;
+    const { names, rows, durationMs, absenceMs = 0 } = answer;
     invariant(names.length === rows.length, "each leased child has a row");
     this.nodeId = answer.nodeId ?? -1n;
     this.mountId = answer.mountId ?? -1;
@@ -104,6 +107,8 @@ export class LeasedPage {
     this.sentMs = sentMs;
     this.watch = { ...watch, endMs: Math.min(watch.endMs, sentMs + durationMs * USED_SHARE) };
     this.watchedUntilMs = watch.endMs;
+    this.provesAbsence = absenceMs > 0 && answer.childCount === 0;
+    this.absentUntilMs = sentMs + absenceMs * USED_SHARE;
     this.#rows = Buffer.concat(rows);
     this.#offsets = new Uint32Array(rows.length + 1);
     for (const [at, { length }] of rows.entries())

@@ -9,11 +9,13 @@
 import { hasReason } from "../../common/errors.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
-import { pagesAbove } from "../../common/recalled_paths.ts";
+import { childOf, type Path } from "../../common/path.ts";
+import { pagesAbove, pagesOf } from "../../common/recalled_paths.ts";
 import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
 import { pause, quiet } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort } from "../ports.ts";
+import type { Announcement } from "./guard.ts";
 
 const { Heartbeat, CloseSession } = ClientSessions.methods;
 /** After a failover, it moves to the next leader together with the regular heartbeat. */
@@ -42,7 +44,7 @@ export type Watch = {
   readonly sessionId: bigint;
   readonly durationMs: number;
   readonly endMs: number;
-  /** The number of recalls before the request. */
+  /** Grows with each recall. */
   readonly stamp: number;
 };
 
@@ -55,7 +57,8 @@ export class Session {
   #leaseEndMs = Number.NEGATIVE_INFINITY;
   #renewal: Promise<void> | null = null;
   #isListening = false;
-  #stamp = 0;
+  /** Starts above those of an earlier process with the same session. */
+  #stamp = 1000 * Date.now();
   /** The stamp of the last recall, by path; "" is the root. */
   readonly #recalled = new Map<string, number>();
 
@@ -158,7 +161,16 @@ export class Session {
 
   #recall({ term, sequence, recalledPaths }: HeartbeatResponse): void {
     this.#confirmed = { term, sequence };
-    if (recalledPaths.length === 0) return;
+    if (recalledPaths.length > 0) this.#noteRecalled(recalledPaths);
+  }
+
+  /** Recalls a name that this client is about to create. With the result, the leader need not. */
+  announce(directory: Path, name: string): Announcement {
+    this.#noteRecalled([childOf(pagesOf(directory), name)]);
+    return { sessionId: this.id, path: childOf(directory, name), stamp: this.#stamp };
+  }
+
+  #noteRecalled(recalledPaths: readonly string[]): void {
     this.#stamp += 1;
     if (recalledPaths.includes("/") || (this.#recalled.size > RECALLS_MAX && !this.#compact())) {
       this.#recalled.clear();

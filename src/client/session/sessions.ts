@@ -156,6 +156,7 @@ export class Sessions {
       watch,
       syncIntervalMs,
       recallsNames,
+      stamp: watch.stamp,
       purpose: LeasePurpose[purpose],
     };
     const sentMs = performance.now();

@@ -293,7 +293,7 @@ export class OpenFiles {
     const { name, mode, flags } = request;
     await checkStorable(view, actor, parent, name);
     const upload = await view.address
-      .byName(actor, [parent], (files) =>
+      .byName(await view.announcing(actor, parent, name), [parent], (files) =>
         Upload.begin(files, childPath(parent.path, name), { mode: mode & 0o7777 }),
       )
       .catch((error: unknown) => {

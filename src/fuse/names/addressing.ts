@@ -6,7 +6,7 @@
 
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import type { OperationId } from "../../client/session/guard.ts";
+import type { Announcement, OperationId } from "../../client/session/guard.ts";
 import { hasReason } from "../../common/errors.ts";
 import { NAME_BYTES_MAX } from "../../common/limits.ts";
 import { orNull } from "../../common/or_null.ts";
@@ -28,6 +28,7 @@ export type Actor = {
   readonly unique: number;
   /** For a change that the kernel may resend to the next process. */
   readonly operationId?: OperationId | undefined;
+  readonly announcement?: Announcement | undefined;
 };
 
 export type PathCall<T> = (files: FileSystem, path: Path) => Promise<T>;
@@ -79,14 +80,19 @@ export class Addressing {
    * @throws FuseError ESTALE if the kernel has used an outdated name; ENOENT for a removed node
    */
   async byName<T>(
-    { identity, isRetry, operationId }: Actor,
+    { identity, isRetry, operationId, announcement }: Actor,
     nodes: readonly Node[],
     call: (files: FileSystem) => Promise<T>,
   ): Promise<T> {
     const guarded = (files: FileSystem) => {
       const guards = nodes.flatMap((node) => this.#guardOf(node, node.path));
       return call(
-        files.guarded({ sessionId: this.#cluster.fenceOf(identity), nodes: guards, operationId }),
+        files.guarded({
+          sessionId: this.#cluster.fenceOf(identity),
+          nodes: guards,
+          operationId,
+          announcement,
+        }),
       );
     };
     for (let moves = 0; ; moves++) {

@@ -45,6 +45,8 @@ export type Known = Asked & {
   readonly watch?: Watch | undefined;
   /** The permissions that the masters have confirmed. */
   readonly accessBits?: number | undefined;
+  /** It answers a change of attributes, which is seldom the last. */
+  readonly isOfChange?: boolean;
 };
 
 /** `nextAfter` is null on the last page of a listing. */
@@ -144,13 +146,13 @@ export class View {
     return asked.askedAt < this.#acquiredAt ? 0 : this.remainingMs(node, asked);
   }
 
-  /** @param sharedId see `DirectoryCache.lookUp` */
+  /** For `sharedId`, see `DirectoryCache.lookUp`. */
   #fetch(
     identity: Identity,
     files: FileSystem,
     path: Path,
     given: StatusOptions,
-    sharedId?: bigint,
+    { sharedId, isChanging }: { sharedId?: bigint | undefined; isChanging?: boolean },
   ) {
     const { accessBits = 0 } = given;
     const ask = async (watch?: Watch): Promise<Known> => {
@@ -159,19 +161,35 @@ export class View {
       return { status, watch, accessBits, ...asked };
     };
     // A writer would only wait for the recall of its own watch.
-    if (this.#validMs === 0 || (accessBits & WRITE) !== 0) return ask();
+    if (this.#validMs === 0 || isChanging || (accessBits & WRITE) !== 0) return ask();
     const watchMs = this.#validMs + WATCH_EXTRA_MS;
     const watched = async () => ask((await this.cluster.session()).watch(watchMs));
     return this.#leases.lookUp(identity, path, watched, sharedId);
   }
 
-  /** Missing names are not cached, so that a file is found as soon as another host has made it. */
+  /** Only a lease proves a name missing, so a file is found as soon as another host has made it. */
+  async lacks({ identity, isRetry }: Actor, parent: Node, name: string): Promise<boolean> {
+    childPath(parent.path, name); // a name that is too long is another error
+    return !isRetry && this.#leases.lacks(identity, parent.path, parent.nodeId, name);
+  }
+
+  /** The actor for a call that creates a name. */
+  async announcing(actor: Actor, parent: Node, name: string): Promise<Actor> {
+    const announcement = await this.#leases.announce(actor.identity, parent.path, name);
+    return announcement === undefined ? actor : { announcement, ...actor };
+  }
+
+  /** A program has made a directory in which absence is cached, and is likely to fill it. */
+  noteCreated({ identity }: Actor, path: Path): void {
+    this.#leases.noteCreated(identity, path);
+  }
+
   lookup(actor: Actor, parent: Node, name: string): Promise<Known> {
     // When a directory's name expires, all programs below it look it up at once.
     const node = parent.children.get(name);
     const sharedId = node?.type === "directory" && !actor.isRetry ? node.nodeId : undefined;
     return this.address.byName(actor, [parent], (files) =>
-      this.#fetch(actor.identity, files, childPath(parent.path, name), {}, sharedId),
+      this.#fetch(actor.identity, files, childPath(parent.path, name), {}, { sharedId }),
     );
   }
 
@@ -232,7 +250,9 @@ export class View {
     const { identity, mayBeRetry } = actor;
     if (!mayBeRetry && this.#isAliased(node)) throw new FuseError("ESTALE");
     try {
-      const fetch = (files: FileSystem) => this.#fetch(identity, files, node.path, options);
+      const isChanging = this.#known.get(node)?.isOfChange === true;
+      const fetch = (files: FileSystem) =>
+        this.#fetch(identity, files, node.path, options, { isChanging });
       return this.learn(node, await this.address.byName(actor, [node], fetch)).status;
     } catch (error) {
       // It was removed after this call's lookup, or is reached through /proc/PID/fd.

@@ -352,6 +352,7 @@ export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly purpose: "lookups" | "listing" | "renewal";
   /** False for a client that only understands the recall of all pages. */
   readonly recallsNames: boolean;
+  readonly stamp?: number | undefined;
 };
 
 type OwnField =
@@ -372,6 +373,7 @@ export type DirectoryLease = {
   /** By the positions of the children. */
   readonly grants?: readonly (Uint8Array | undefined)[] | undefined;
   readonly durationMs: number;
+  readonly absenceMs?: number;
   readonly nodeId?: InodeId;
   readonly rights?: string;
   readonly isListed?: boolean;

@@ -57,7 +57,14 @@ export class DirectoryLeases {
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
     const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
     const sign = this.#parts.signsGrants ? sessions.grantSigner(call.principal, chain) : null;
-    sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, options);
+    const absenceMs = Math.floor(
+      Math.min(LEASE_MS, loader.absentForMs(inode, path, freshnessFor(call))),
+    );
+    const emptyAt = absenceMs > 0 && inode.childCount === 0 ? options.stamp : undefined;
+    sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, {
+      emptyAt,
+      ...options,
+    });
     const { entries, isTruncated, directoryId } = await this.#page(call, path, inode, options);
     if (directoryId !== inode.id) return REFUSED;
     // The watch covers these children only from now on, so they are read in this turn.
@@ -77,6 +84,7 @@ export class DirectoryLeases {
       children,
       grants,
       durationMs,
+      absenceMs,
       nodeId: nodeIdOf(inode),
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,

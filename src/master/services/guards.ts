@@ -26,7 +26,7 @@ export function guardFromWire({ sessionId, nodes }: WireGuard): Guard {
   };
 }
 
-/** Reports NODE_MOVED instead of what was found at an outdated path. */
+/** Notes an announcement, and reports NODE_MOVED instead of what was found at an outdated path. */
 export function explainedByGuard<T>(
   sessions: Sessions | undefined,
   request: unknown,
@@ -34,6 +34,9 @@ export function explainedByGuard<T>(
 ): T | Promise<T> {
   const guard = (request as Request).options?.commonOptions?.guard;
   if (guard === undefined) return handle();
+  const { announcement } = guard;
+  if (announcement !== undefined)
+    sessions?.announce(announcement.sessionId, parsePath(announcement.path), announcement.stamp);
   return Promise.resolve(handle()).catch((error: unknown) => {
     if (isRockpoolError(error) && OF_PATHS.includes(error.status))
       sessions?.checkNodes(guardFromWire(guard));

@@ -87,7 +87,7 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         const { path, watch, startAfter, syncIntervalMs, recallsNames = false } = request;
         const call = await callOf(ports, context, { syncIntervalMs });
         const purpose = PURPOSES[request.purpose ?? 0] ?? "lookups";
-        const options = { watch, startAfter, purpose, recallsNames };
+        const options = { watch, startAfter, purpose, recallsNames, stamp: request.stamp };
         return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
       }),
       leaderUnary(ports, methods.RenewDirectories, async (request, context) => {

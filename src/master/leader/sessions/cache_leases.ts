@@ -12,6 +12,7 @@
  */
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
+import { NAME_BYTES_MAX } from "../../../common/limits.ts";
 import { mark } from "../../../common/marks.ts";
 import { childOf, isWithin, type Path, ROOT_PATH } from "../../../common/path.ts";
 import { LISTING, pagesOf, subjectOf } from "../../../common/recalled_paths.ts";
@@ -25,6 +26,7 @@ export const CACHE_LEASE_MS = 250;
 /** Beyond these limits, a client's whole cache is recalled. */
 const WATCHES_MAX = 200_000;
 const RECALLS_MAX = 1000;
+const ANNOUNCED_MAX = 10_000;
 
 type Recall = { readonly sequence: number; readonly path: Path; readonly leaseEndMs: number };
 type Watch = {
@@ -40,8 +42,14 @@ type Rows = {
   /** Names that were recalled, and not leased again. */
   readonly recalled: Set<string>;
   recalledMax: number;
+  /** Set once a page has shown it empty: the client takes all other names for missing. */
+  announced?: { readonly names: Set<string>; readonly pageStamp: number };
 };
-export type PageWatch = { readonly recallsNames: boolean };
+export type PageWatch = {
+  readonly recallsNames: boolean;
+  /** The stamp of a page that proves all names missing. */
+  readonly emptyAt?: number | undefined;
+};
 
 /** The key of the watch on a directory's children. No inode has a negative id. */
 const childrenOf = (id: InodeId) => ~id as InodeId;
@@ -143,6 +151,17 @@ export class CacheLeases {
     if (!pages.recallsNames) watch.rows = undefined;
     else if (isNew) watch.rows = { newestId: -1n, recalled: new Set(), recalledMax: 0 };
     watch.rows?.recalled.delete(LISTING);
+    if (watch.rows === undefined || pages.emptyAt === undefined) return;
+    const pageStamp = Math.max(pages.emptyAt, watch.rows.announced?.pageStamp ?? 0);
+    watch.rows.announced = { names: new Set(), pageStamp };
+  }
+
+  /** The client has recalled a name by itself, from the pages that it has requested before. */
+  announce(cache: ClientCache, id: InodeId, name: string, stamp: number): void {
+    const announced = cache.watches.get(childrenOf(id))?.rows?.announced;
+    if (announced === undefined || stamp <= announced.pageStamp) return;
+    if (announced.names.size < ANNOUNCED_MAX && name.length <= NAME_BYTES_MAX)
+      announced.names.add(name);
   }
 
   /**
@@ -184,6 +203,7 @@ export class CacheLeases {
       this.#outdate(id, inode);
       this.#outdate(childrenOf(id), inode);
       this.#outdateRow(id, null);
+      if (inode?.kind === "directory" && !inode.isListed) this.#outdateAbsence(id);
       if (inode !== null && inode.parentId !== NO_PARENT) this.#outdateRow(inode.parentId, inode);
       // Hard links show the status of their primary.
       for (const other of inode?.extras?.otherNames ?? []) this.#outdate(other, inode);
@@ -194,6 +214,12 @@ export class CacheLeases {
     const watched = this.#watched.get(id);
     if (watched === undefined || isSameWay(watched.inode, inode)) return;
     for (const cache of watched.by) this.#endWatch(cache, id);
+  }
+
+  /** The store may have names that the namespace lacks. */
+  #outdateAbsence(id: InodeId): void {
+    for (const cache of this.#watched.get(childrenOf(id))?.by ?? [])
+      if (cache.watches.get(childrenOf(id))?.rows?.announced) this.#endWatch(cache, childrenOf(id));
   }
 
   /** Recalls all pages of a directory. */
@@ -211,6 +237,7 @@ export class CacheLeases {
   #recallRow(cache: ClientCache, id: InodeId, child: Inode | null): boolean {
     const { rows, paths = [] } = cache.watches.get(childrenOf(id)) ?? {};
     if (rows === undefined) return false;
+    if (child !== null && rows.announced?.names.has(child.name) === false) return false;
     const isCovered = child !== null && child.id <= rows.newestId;
     for (const name of isCovered ? [child.name, LISTING] : [LISTING]) {
       if (rows.recalled.has(name)) continue;

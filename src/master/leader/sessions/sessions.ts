@@ -9,13 +9,14 @@ import { ignoring, RockpoolError } from "../../../common/errors.ts";
 import { conflictOf, type FileLock } from "../../../common/file_lock.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import type { Path } from "../../../common/path.ts";
+import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { GrantKey } from "../../../world/read_grant.ts";
 import { checkMayLock, checkNodes, sessionEnded } from "../../commands/session.ts";
 import type { Call, Principal } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
+import { targetOf } from "../../model/inode_tree.ts";
 import { inodeOfNode } from "../../model/node_index.ts";
 import { mayFind } from "../../model/permissions.ts";
 import { type Guard, locksOf, sessionIds, sessionOf } from "../../model/session.ts";
@@ -203,6 +204,14 @@ export class Sessions {
   cover(sessionId: bigint, id: InodeId, children: readonly Inode[], recalledMax: number): void {
     const session = this.#live.get(sessionId);
     if (session !== undefined) this.#leases.cover(session.cache, id, children, recalledMax);
+  }
+
+  /** See `CacheLeases.announce`. */
+  announce(sessionId: bigint, path: Path, stamp: number): void {
+    const session = this.#live.get(sessionId);
+    if (session === undefined || path === ROOT_PATH) return;
+    const parent = targetOf(this.#parts.state.view.walk(parentOf(path)));
+    if (parent !== null) this.#leases.announce(session.cache, parent.id, nameOf(path), stamp);
   }
 
   /** See `ReadGrants.signer`. */

@@ -7,7 +7,7 @@
 
 import type { InodeId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
-import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
@@ -171,6 +171,18 @@ export class UfsLoader {
     const { listedMs, createdMs } = this.#known.of(inode.id);
     const knownMs = Math.max(listedMs, this.#cachesAbsence(path) ? createdMs : CACHED);
     return knownMs + intervalMs - this.#queries.now();
+  }
+
+  /** For how much longer no store is asked for the names that a directory lacks. */
+  absentForMs(inode: DirectoryInode, path: Path, freshness: Freshness): number {
+    if (!inode.isListed || !this.#cachesAbsence(path)) return 0;
+    for (const configured of this.#parts.state.view.pathConfigurations().keys())
+      if (configured !== path && isWithin(path, configured as Path)) return 0;
+    const intervalMs = this.#intervalAt(path, freshness);
+    if (intervalMs < 0) return Infinity;
+    const { listedMs, createdMs } = this.#known.of(inode.id);
+    const knownMs = Math.max(createdMs, inode.isInUfs ? listedMs : CACHED);
+    return Math.max(0, knownMs + intervalMs - this.#queries.now());
   }
 
   /** Lists a directory whose sync is due within `aheadMs`, or within half of its interval. */

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FileStatus } from "../../../../src/client/file_system.ts";
+import type { FileStatus, FileSystem } from "../../../../src/client/file_system.ts";
 import { DirectoryCache } from "../../../../src/client/session/directory_cache.ts";
 import { orNull } from "../../../../src/common/or_null.ts";
 import { nameOf, parentOf, parsePath } from "../../../../src/common/path.ts";
@@ -143,6 +143,34 @@ export function coherence(context: Context): Workload {
     await files.delete(PAGED, { isRecursive: true });
   }
 
+  /** A client fills a directory that it has leased empty, sometimes beside another writer. */
+  async function fillEmpty(): Promise<void> {
+    const watcher = dice.pick(watchers);
+    const { nodeId } = await cluster.auditor.posix.mkdir(PAGED, { mode: 0o755 });
+    const leaseEmpty = () =>
+      watcher.run(async ({ session, leases }) => {
+        await session.isCurrent(PAGED, session.watch(1000));
+        leases.noteCreated(USER, PAGED);
+        await leases.find(USER, PAGED, "any");
+      });
+    const lacks = (name: string) =>
+      watcher.run(({ leases }) => leases.lacks(USER, PAGED, nodeId, name));
+    const create = (files: FileSystem, name: string) =>
+      files.writeFile(`${PAGED}/${name}`, "", { writeType: "MUST_CACHE" });
+    await leaseEmpty();
+    for (const name of PAGED_NAMES.slice(0, 4)) {
+      await lacks(name);
+      if (dice.chance(0.3)) isolate();
+      const announcement = dice.chance(0.7)
+        ? await watcher.run(({ leases }) => leases.announce(USER, PAGED, name))
+        : undefined;
+      if (dice.chance(0.3)) await leaseEmpty(); // it overtakes the announcement
+      await create(cluster.auditor.guarded({ announcement }), name);
+      assert.ok(!(await lacks(name)), `a lease denies ${name}`);
+    }
+    await cluster.auditor.delete(PAGED, { isRecursive: true });
+  }
+
   function isolate(): undefined {
     for (const watcher of watchers) watcher.isolate(dice.pick([60, 400]));
   }
@@ -178,6 +206,7 @@ export function coherence(context: Context): Workload {
       changeIsolated: [16, () => changeWatched(isolate)],
       changeLeased: [10, () => changeLeased(tree.anyName())],
       changePaged: [2, changePaged],
+      fillEmpty: [6, fillEmpty],
       changeAfterFault: [1, () => changeWatched(() => withFault(context, ["killLeader"]))],
       changeMounted: [12, () => changeMounted(tree.anyName())],
       outliveName: [1, outliveName],
