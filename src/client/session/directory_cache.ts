@@ -103,6 +103,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
       lease.hitCount += 1;
       return { parentNodeId: page.nodeId, status };
     }
+    if (await this.lacks(user, path, page.nodeId, name)) return null;
     // A newer copy of the page may cover the name.
     const isUnchanged = await this.#isCurrent(directory, lease, page, LISTING);
     if (!isUnchanged && this.#isLive(directory, lease) && this.#noteMiss(user, directory, name))
@@ -115,26 +116,29 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const directory = this.#directories.get(keyOf(user, path));
     const lease = directory?.lease;
     if (!directory || !lease?.provesAbsence(performance.now())) return false;
-    const page = lease.first;
+    const [page, session] = [lease.first, await this.#source.session()];
     if (page.nodeId !== nodeId || !(await this.#isCurrent(directory, lease, page, name)))
       return false;
+    if (session.isAnnounced(childOf(path, name), page.watch)) return false;
     mark("directoryLease.absent");
-    directory.missCount = 0; // a newer page would not prove that
     return true;
   }
 
   /** The next lookup in a directory that this client has just created leases it. */
   noteCreated(user: User, path: Path): void {
     const directory = this.#directoryAt(user, path);
-    if (directory === null) return;
+    // Most of the room stays for datasets.
+    if (directory === null || this.#directories.size > DIRECTORIES_MAX / 5) return;
     this.#release(directory);
     directory.creditHits = CALLS_PER_PAGE;
   }
 
   /** For the guard of a call that creates a name, which otherwise ends the proof of `lacks`. */
   async announce(user: User, path: Path, name: string): Promise<Announcement | undefined> {
-    if (!this.#directories.get(keyOf(user, path))?.lease?.first.provesAbsence) return undefined;
-    return (await this.#source.session()).announce(path, name);
+    const directory = this.#directories.get(keyOf(user, path));
+    if (!directory?.lease?.first.provesAbsence) return undefined;
+    directory.missCount = 0; // a newer page would end that proof
+    return (await this.#source.session()).announce(childOf(path, name));
   }
 
   /** A page of a listing. Null: ask the masters for a plain one. */

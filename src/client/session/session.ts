@@ -9,8 +9,7 @@
 import { hasReason } from "../../common/errors.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
-import { childOf, type Path } from "../../common/path.ts";
-import { pagesAbove, pagesOf } from "../../common/recalled_paths.ts";
+import { pagesAbove } from "../../common/recalled_paths.ts";
 import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
 import { pause, quiet } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
@@ -25,6 +24,7 @@ export const USED_SHARE = 0.95;
 const HEARTBEAT_MS = 1000;
 const CLOSE_MS = 1000;
 const RECALLS_MAX = 10_000;
+const ANNOUNCED_MAX = 50_000;
 
 export type SessionOptions = {
   /** Names the client in the leader's log. Default: the host's name. */
@@ -44,7 +44,7 @@ export type Watch = {
   readonly sessionId: bigint;
   readonly durationMs: number;
   readonly endMs: number;
-  /** Grows with each recall. */
+  /** Grows with each recall and announcement. */
   readonly stamp: number;
 };
 
@@ -61,6 +61,8 @@ export class Session {
   #stamp = 1000 * Date.now();
   /** The stamp of the last recall, by path; "" is the root. */
   readonly #recalled = new Map<string, number>();
+  /** The same for announcements; "" stands for all that were forgotten. */
+  readonly #announced = new Map<string, number>();
 
   constructor(port: MasterPort, id: bigint, options: SessionOptions) {
     this.#port = port;
@@ -98,6 +100,19 @@ export class Session {
       if ((this.#recalled.get(at) ?? 0) > stamp) return true;
       if (at === "") return false;
     }
+  }
+
+  /** Precedes the creation of a path. A call that carries the result causes no recall. */
+  announce(path: string): Announcement {
+    const isFull = this.#announced.size >= ANNOUNCED_MAX;
+    if (isFull) this.#announced.clear();
+    this.#announced.set(isFull ? "" : path, ++this.#stamp);
+    return { sessionId: this.id, path, stamp: this.#stamp };
+  }
+
+  /** Whether this client may have created a path since it took a watch. */
+  isAnnounced(path: string, { stamp }: Watch): boolean {
+    return (this.#announced.get(path) ?? this.#announced.get("") ?? 0) > stamp;
   }
 
   /** Takes a lease, and with it all recalls so far. */
@@ -161,16 +176,7 @@ export class Session {
 
   #recall({ term, sequence, recalledPaths }: HeartbeatResponse): void {
     this.#confirmed = { term, sequence };
-    if (recalledPaths.length > 0) this.#noteRecalled(recalledPaths);
-  }
-
-  /** Recalls a name that this client is about to create. With the result, the leader need not. */
-  announce(directory: Path, name: string): Announcement {
-    this.#noteRecalled([childOf(pagesOf(directory), name)]);
-    return { sessionId: this.id, path: childOf(directory, name), stamp: this.#stamp };
-  }
-
-  #noteRecalled(recalledPaths: readonly string[]): void {
+    if (recalledPaths.length === 0) return;
     this.#stamp += 1;
     if (recalledPaths.includes("/") || (this.#recalled.size > RECALLS_MAX && !this.#compact())) {
       this.#recalled.clear();

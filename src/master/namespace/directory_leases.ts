@@ -56,7 +56,10 @@ export class DirectoryLeases {
     const freshMs = Math.min(LEASE_MS, loader.freshForMs(found, freshnessFor(call)));
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
     const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
-    const sign = this.#parts.signsGrants ? sessions.grantSigner(call.principal, chain) : null;
+    const sign =
+      this.#parts.signsGrants && inode.childCount > 0
+        ? sessions.grantSigner(call.principal, chain)
+        : null;
     const absenceMs = Math.floor(
       Math.min(LEASE_MS, loader.absentForMs(inode, path, freshnessFor(call))),
     );

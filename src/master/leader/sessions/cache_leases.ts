@@ -156,7 +156,7 @@ export class CacheLeases {
     watch.rows.announced = { names: new Set(), pageStamp };
   }
 
-  /** The client has recalled a name by itself, from the pages that it has requested before. */
+  /** The client no longer takes a name for missing, by the pages that it has requested before. */
   announce(cache: ClientCache, id: InodeId, name: string, stamp: number): void {
     const announced = cache.watches.get(childrenOf(id))?.rows?.announced;
     if (announced === undefined || stamp <= announced.pageStamp) return;
