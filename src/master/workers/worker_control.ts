@@ -103,6 +103,12 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
     );
   }
 
+  ping(worker: WorkerNetAddress): Promise<unknown> {
+    return this.#call(worker, ({ channel }) =>
+      channel.unary(WorkerPeers.methods.Probe, {}, { deadlineMs: PROBE_WITHIN_MS }),
+    ).catch(() => null);
+  }
+
   reachesStore(worker: WorkerNetAddress, request: StorePlace): Promise<boolean> {
     return this.#call(worker, ({ channel }) =>
       channel.unary(WorkerControlService.methods.ProbeStore, request, {

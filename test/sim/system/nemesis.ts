@@ -109,7 +109,7 @@ export class Nemesis {
   #due(isChange: boolean): Fault[] {
     const request = ++this.#counts.request;
     const change = isChange ? ++this.#counts.change : 0;
-    const due = this.#armed.filter(({ on, nth }) => nth === { request, change, ms: 0 }[on]);
+    const due = this.#armed.filter(({ on, nth }) => nth === { request, change, ms: null }[on]);
     for (const fault of due) this.#strike(fault);
     return due;
   }

@@ -29,6 +29,8 @@ export type LinkResult = { readonly isSlow: boolean; readonly referenceBytesPerS
 export interface ProbeCalls {
   /** Whether the store answers the worker. Never rejects. */
   reachesStore(worker: WorkerNetAddress, place: StorePlace): Promise<boolean>;
+  /** One round trip. Never rejects. */
+  ping(worker: WorkerNetAddress): Promise<unknown>;
   /** Has a witness fetch the same amount from two workers. */
   compareLinks(
     witness: WorkerNetAddress,
@@ -81,6 +83,7 @@ export async function isCutOff(probe: Probe, place: StorePlace, patienceMs: numb
   if (await orTimeout(timers, patienceMs, first)) return false;
   const begunMs = clock.monotonicMs();
   if (!(await isAnyTrue(witnesses.map((one) => calls.reachesStore(one, place))))) return false;
+  await calls.ping(suspect); // a slow link delays its answers, too
   const limitMs = Math.max(patienceMs, OUTLIER_FACTOR * (clock.monotonicMs() - begunMs));
   const second = calls.reachesStore(suspect, place);
   return !(await orTimeout(timers, limitMs, isAnyTrue([first, second])));

@@ -33,6 +33,7 @@ function fleetOf(count: number) {
       if (kind === "workerEjected") counts.ejections++;
     },
     calls: {
+      ping: async () => {},
       async reachesStore(worker) {
         await sleep(time, Math.min(10_000, at(worker).storeMs));
         return at(worker).storeMs < 10_000;

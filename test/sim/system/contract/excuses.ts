@@ -4,9 +4,11 @@
  * @module
  */
 import { dirname } from "node:path/posix";
+import { INCOMPLETE } from "./content.ts";
 import {
   aliasesOf,
   type Call,
+  contentAt,
   type History,
   isChange,
   isWithin,
@@ -45,6 +47,15 @@ function reaches(fault: string, { fromMs, toMs }: Span, call: Call): boolean {
 }
 
 function interferes(history: History, call: Call, other: Call): boolean {
+  // Alluxio's client leaves its incomplete file behind, for which a mount's patch waits in vain.
+  const isLeftOpen = other.actor.startsWith("java") && "aborts" in other && other.aborts;
+  if (
+    isLeftOpen &&
+    call.kind === "patch" &&
+    other.path === call.path &&
+    other.endMs <= call.startMs
+  )
+    return contentAt(history.synced, call.path) === INCOMPLETE;
   if (!isChange(other) || !rivals(call)(other) || call.kind === "list") return false;
   if (other.outcome === "rejected" && !writesData(other)) return false;
   if (/chmod|label/.test(other.kind)) return false;

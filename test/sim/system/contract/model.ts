@@ -401,8 +401,9 @@ export function aftermathOf(history: History, call: Call): Step | null {
   // The session of a stopped client ends, but no other fault costs a lock.
   const isStopped = history.faults.some((fault) => fault.endsWith(` ${call.actor}`));
   if (call.kind === "lock" && isStopped) return setLock(call.path, call.actor, null);
-  if (call.kind !== "delete" || call.actor !== "s3") return null;
-  // The S3 API removes directories together with their last object.
+  const isFailedUpload = call.kind === "write" && call.outcome !== "ok";
+  if (!(call.kind === "delete" || isFailedUpload) || call.actor !== "s3") return null;
+  // The S3 API removes directories together with their last object or upload.
   return (state) =>
     DIRECTORIES.filter(
       (path) => path === dirname(call.path) && treeOf(state, path).length === 1,

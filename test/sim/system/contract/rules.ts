@@ -127,6 +127,9 @@ export function durabilityOf(history: History, call: Call): "judged" | "skipped"
     if (history.storeLog === undefined) return true;
     if (other.kind === "append" || (other.outcome === "rejected" && history.faults.length === 0))
       return false;
+    // S3's delete of a missing key succeeds, while a rename's copy may already be in the store.
+    if (call.kind === "delete" && call.actor === "s3" && other.kind === "rename")
+      return other.to === call.path;
     if (call.kind === "write" && !isThrough(call.writeType)) return mayRemove(other);
     // Others can supersede an edit before its upload, and unlink a file that is open on a mount.
     return call.kind === "write" ? call.actor.startsWith("mount") : "content" in call;
