@@ -32,6 +32,8 @@ import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Maximum number of changes that wait for one under store. */
 const INTENTS_MAX = 20_000;
+/** A busy appender must not hold up an overwrite for ever. */
+const COPY_ROUNDS_MAX = 3;
 
 type Parts = LeaderParts & {
   readonly intents: UfsIntents;
@@ -81,9 +83,12 @@ export class UserChanges {
     const { state, proposer, persist } = this.#parts;
     if (!proposer.isValid(call.principal, command)) return; // reported after a read barrier
     checkEviction(state.view, command, handovers);
-    for (const { primary } of needingCopies(command, handovers)) await persist(call, primary.id);
+    // Meanwhile an edit can make the copies differ again, and the command can lose its file.
+    const current = () => handoversBefore(state.view, command);
+    for (let round = 0; round < COPY_ROUNDS_MAX; round++)
+      for (const { primary } of needingCopies(command, current())) await persist(call, primary.id);
     const own = { principal: SYSTEM, operationId: null };
-    await handOverAll(state.view, handovers, (handOver) => this.run(own, handOver, () => {}));
+    await handOverAll(state.view, current(), (handOver) => this.run(own, handOver, () => {}));
   }
 
   async #whenStored(call: Call, command: Command, result: DedupeRow): Promise<DedupeRow> {
