@@ -112,10 +112,14 @@ export class MasterUsage {
     return prepareViewer(this.history, query, { user: principal.user, maySee }, setImmediate);
   }
 
-  /** Under their present names, and without removed ones. */
+  /** Of ended periods, like the report's history. Under their present names, without removed ones. */
   hotDirectories(): readonly HotDirectory[] {
     const query = { last: "1h", sort: "read", limit: String(HOT_CANDIDATES) };
-    this.#hottest ??= queryUsage(this.history, query, ADMINISTRATOR).directories;
+    const last = (wantedMs: number) => {
+      const { periods, durationMs } = this.history.last(wantedMs);
+      return { periods: periods.slice(0, -1), durationMs };
+    };
+    this.#hottest ??= queryUsage({ last }, query, ADMINISTRATOR).directories;
     const sums = new Map<string, number>();
     for (const row of this.#hottest) {
       const bytes = readBytesOf(row);

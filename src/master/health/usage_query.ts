@@ -92,7 +92,7 @@ function* select(
 
 /** The same viewer with its permissions looked up, in slices that let other calls through. */
 export async function prepareViewer(
-  history: UsageHistory,
+  history: Pick<UsageHistory, "last">,
   asked: ActivityQuery,
   { user, maySee }: Viewer,
   pause: () => Promise<unknown>,
@@ -116,7 +116,7 @@ function ranked(sums: ReadonlyMap<string, Usage>, { keyOf, limit }: Query): Usag
 
 /** @throws RockpoolError INVALID_ARGUMENT */
 export function queryUsage(
-  history: UsageHistory,
+  history: Pick<UsageHistory, "last">,
   asked: ActivityQuery,
   viewer: Viewer,
 ): Omit<ActivityReport, "atMs" | "stores"> {
