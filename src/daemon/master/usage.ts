@@ -112,7 +112,7 @@ export class MasterUsage {
     return prepareViewer(this.history, query, { user: principal.user, maySee }, setImmediate);
   }
 
-  /** Of ended periods, like the report's history. Under their present names, without removed ones. */
+  /** Of ended periods only. Under their present names, and without removed ones. */
   hotDirectories(): readonly HotDirectory[] {
     const query = { last: "1h", sort: "read", limit: String(HOT_CANDIDATES) };
     const last = (wantedMs: number) => {
