@@ -11,6 +11,7 @@ import * as block_worker from "./gen/block_worker.ts";
 import * as common from "./gen/common.ts";
 import * as edited_block from "./gen/edited_block.ts";
 import * as file_system_master from "./gen/file_system_master.ts";
+import * as file_usage from "./gen/file_usage.ts";
 import * as journal_master from "./gen/journal_master.ts";
 import * as meta_master from "./gen/meta_master.ts";
 import * as metric_master from "./gen/metric_master.ts";
@@ -20,6 +21,7 @@ import * as protocol from "./gen/protocol.ts";
 import * as rockpool_internal from "./gen/rockpool_internal.ts";
 import * as sasl_server from "./gen/sasl_server.ts";
 import * as version from "./gen/version.ts";
+import * as worker_condition from "./gen/worker_condition.ts";
 import { WireReader } from "./wire_reader.ts";
 import { WireWriter } from "./wire_writer.ts";
 
@@ -31,6 +33,7 @@ const MODULES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   common,
   edited_block,
   file_system_master,
+  file_usage,
   journal_master,
   meta_master,
   metric_master,
@@ -40,6 +43,7 @@ const MODULES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   rockpool_internal,
   sasl_server,
   version,
+  worker_condition,
 };
 
 const root = new protobuf.Root();
