@@ -6,15 +6,30 @@ import { clusterOf } from "./fake_masters.ts";
 import { patienceOf } from "./patience.ts";
 import { writeFile } from "./write.ts";
 
-/** Time that passes as the test says. */
+/** Time that passes as the test says. Node's mock loses a timer when a real one is cleared. */
 const mockTimers = ({ mock }: TestContext) => {
   let nowMs = 0;
+  const timers = new Set<{ dueMs: number; everyMs: number | null; run: () => void }>();
   mock.method(performance, "now", () => nowMs);
-  mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+  for (const kind of ["Timeout", "Interval"] as const) {
+    const clear = globalThis[`clear${kind}`];
+    mock.method(globalThis, `clear${kind}`, (timer: never) => timers.delete(timer) || clear(timer));
+    mock.method(globalThis, `set${kind}`, (run: () => void, ms = 0) => {
+      const everyMs = kind === "Interval" ? ms : null;
+      const timer = { dueMs: nowMs + ms, everyMs, run, unref: (): object => timer };
+      timers.add(timer);
+      return timer;
+    });
+  }
   const tick = (ms: number) => {
     for (let passed = 0; passed < ms; passed++) {
       nowMs++;
-      mock.timers.tick(1);
+      for (const timer of [...timers]) {
+        if (timer.dueMs > nowMs || !timers.has(timer)) continue;
+        if (timer.everyMs === null) timers.delete(timer);
+        else timer.dueMs += timer.everyMs;
+        timer.run();
+      }
     }
   };
   return { tick };
