@@ -128,7 +128,10 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
   });
 
   test("top shows its writes, and its short-circuit reads as an estimate", async () => {
-    await shell.configure({ "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}` });
+    await shell.configure({
+      "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}`,
+      "alluxio.user.hostname": "localhost",
+    });
     await writeFile(join(folder, "part"), Buffer.alloc(2048));
     ok(await shell.fs("-mkdir", "/job"), "mkdir");
     ok(await shell.fs("-put", join(folder, "part"), "/job/part"), "put");
