@@ -57,7 +57,7 @@ export function mainWaitOf(usage: Usage): string {
 
 /** A read that the client's worker has passed on to another one. */
 export const RELAYED_READ = "readRelayed";
-/** A worker's read for another one, which counts the same bytes for its client. */
+/** A worker's read for another one, which copies the block or counts it for its own client. */
 export const READ_FOR_PEER = "readForPeer";
 /** What Alluxio's clients report of the short-circuit reads that workers have estimated. */
 export const REPORTED_READ = "shortCircuitReported";

@@ -28,6 +28,8 @@ export type Origin = "cache" | "peer" | "store";
 export type Reader = { readonly name: string; readonly isLocal: boolean };
 export type Metered = { readonly usage: UsageMeter };
 
+/** Names a connection from another worker, which copies replicas with the same call as a client. */
+export const VIA_WORKER = "worker";
 export const PEER: Reader = { name: OTHERS, isLocal: false };
 /** The signed URLs of edge clients name no user. */
 export const EDGE: Reader = { name: "(edge)", isLocal: false };
@@ -60,6 +62,7 @@ export class UsageMeter {
   }
 
   clientOf({ peer, caller }: CallContext): Reader {
+    if (caller?.via === VIA_WORKER) return PEER;
     const { name, host } = this.#names.of(peer, caller?.user, caller?.via);
     return { name, isLocal: this.#ownAddresses.has(host) || isLoopbackAddress(host) };
   }

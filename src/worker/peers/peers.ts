@@ -13,6 +13,7 @@ import { readBlockCall } from "../../rpc/read_messages.ts";
 import type { MethodShape } from "../../rpc/service.ts";
 import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import type { Timers } from "../../world/ports.ts";
+import { VIA_WORKER } from "../api/usage_meter.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
 
 /** The read fails when the other worker sends nothing for this long. */
@@ -44,7 +45,7 @@ export class Peers {
   #isClosed = false;
 
   constructor(auth: Credentials, timers: Timers) {
-    this.#auth = auth;
+    this.#auth = auth.kind === "simple" ? { ...auth, via: VIA_WORKER } : auth;
     this.#timers = timers;
   }
 
