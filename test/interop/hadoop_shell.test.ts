@@ -73,6 +73,8 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
 }, () => {
   let cluster: LocalCluster;
   let shell: HadoopShell;
+  /** On the workers' host, so it uses short circuits. A JVM determines its locality only once. */
+  let localShell: HadoopShell;
   let folder: string;
 
   before(async () => {
@@ -80,10 +82,12 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     folder = await mkdtemp(join(tmpdir(), "rockpool-interop-"));
     cluster = await LocalCluster.start({ masters: 3, workers: 2, workerBytes: 4 * 1024 ** 3 });
     shell = new HadoopShell(java.classpath);
+    localShell = new HadoopShell(java.classpath, ["-Dalluxio.user.hostname=localhost"]);
   });
 
   after(async () => {
     await shell?.close();
+    await localShell?.close();
     await cluster?.stop();
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   });
@@ -128,18 +132,29 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
   });
 
   test("top shows its writes, and its short-circuit reads as an estimate", async () => {
-    await shell.configure({
-      "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}`,
-      "alluxio.user.hostname": "localhost",
-    });
+    await localShell.configure({ "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}` });
     await writeFile(join(folder, "part"), Buffer.alloc(2048));
-    ok(await shell.fs("-mkdir", "/job"), "mkdir");
-    ok(await shell.fs("-put", join(folder, "part"), "/job/part"), "put");
-    ok(await shell.fs("-cat", "/job/part"), "cat");
+    ok(await localShell.fs("-mkdir", "/job"), "mkdir");
+    ok(await localShell.fs("-put", join(folder, "part"), "/job/part"), "put");
+    ok(await localShell.fs("-cat", "/job/part"), "cat");
     await cluster.until("the worker has reported", async () => {
       const { stdout } = await cluster.cli("top", "--last", "1h", "/job");
       return /^\/job +\d+ +2\.0K +~2\.0K /m.test(stdout);
     });
+  });
+
+  test("top counts a copy between workers as no client's read", async () => {
+    await shell.configure({
+      "fs.defaultFS": `alluxio://${await cluster.leaderAddress()}`,
+      "alluxio.user.file.writetype.default": "MUST_CACHE",
+    });
+    await writeFile(join(folder, "replica"), Buffer.alloc(2048));
+    ok(await shell.fs("-mkdir", "/copied"), "mkdir");
+    ok(await shell.fs("-put", join(folder, "replica"), "/copied/replica"), "put");
+    ok(await shell.fs("-setrep", "2", "/copied/replica"), "setrep");
+    const top = async () => (await cluster.cli("top", "--last", "1h", "/copied")).stdout;
+    await cluster.until("the copy is reported", async () => /^read\w+ /m.test(await top()));
+    assert.match(await top(), /^\/copied +\d+ +2\.0K +- +- +- /m);
   });
 
   test("every command works with hosts parted by commas", async () => {
@@ -186,12 +201,11 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
   test("a local client does not get the bytes that a power cut left in a block's file", async () => {
     const content = Buffer.alloc(77_777, "what was written ");
     await writeFile(join(folder, "torn"), content);
-    await shell.configure({
+    await localShell.configure({
       "fs.defaultFS": `alluxio://${cluster.masters.join(",")}`,
       "alluxio.user.file.writetype.default": "CACHE_THROUGH",
-      "alluxio.user.hostname": "localhost", // the workers', so that the client reads by itself
     });
-    ok(await shell.fs("-put", join(folder, "torn"), "/torn"), "put");
+    ok(await localShell.fs("-put", join(folder, "torn"), "/torn"), "put");
     let tornCount = 0;
     for (const number of [1, 2]) {
       const blocks = join(cluster.dir, `worker-${number}`, "cache", "alluxioworker");
@@ -207,7 +221,7 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     assert.equal(tornCount, 1);
     // The client's first read may meet its connections to the worker that was killed.
     await cluster.until("it is read", async () => {
-      const { exit, stdout } = await shell.fs("-cat", "/torn");
+      const { exit, stdout } = await localShell.fs("-cat", "/torn");
       assert.ok(exit !== 0 || stdout.equals(content), "cat gives the bytes that were put");
       return exit === 0;
     });
