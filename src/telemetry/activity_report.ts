@@ -59,7 +59,7 @@ export function mainWaitOf(usage: Usage): string {
 export const RELAYED_READ = "readRelayed";
 /** A worker's read for another one, which copies the block or counts it for its own client. */
 export const READ_FOR_PEER = "readForPeer";
-/** What Alluxio's clients report of the short-circuit reads that workers have estimated. */
+/** Java clients' own count of the short-circuit reads that workers have estimated. */
 export const REPORTED_READ = "shortCircuitReported";
 /** Stands for what is unknown, hidden, or too small to be kept. */
 export const OTHERS = "(others)";

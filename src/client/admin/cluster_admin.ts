@@ -149,7 +149,7 @@ export class ClusterAdmin {
     return JSON.parse(json) as HealthReport | null; // as the master wrote it
   }
 
-  /** Who uses the cluster, and what they wait for. Only administrators see other users. */
+  /** Usage and wait times by client and directory. Only administrators see other users. */
   async activity(query: ActivityQuery = {}): Promise<ActivityReport> {
     try {
       const { json } = await this.#masters.unary(ClusterActivity.methods.GetActivity, query, null);

@@ -112,7 +112,7 @@ export class MasterUsage {
     return prepareViewer(this.history, query, { user: principal.user, maySee }, setImmediate);
   }
 
-  /** Of ended periods only. Under their present names, and without removed ones. */
+  /** Counts ended periods only. Directories have their present names; removed ones are omitted. */
   hotDirectories(): readonly HotDirectory[] {
     const query = { last: "1h", sort: "read", limit: String(HOT_CANDIDATES) };
     const last = (wantedMs: number) => {

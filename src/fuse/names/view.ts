@@ -78,7 +78,7 @@ export class View {
   readonly accounts: Accounts;
   readonly address: Addressing;
   readonly #validMs: number;
-  /** What the kernel was shown. Only `#leases` proves a status current. */
+  /** The statuses last sent to the kernel. Only `#leases` proves a status current. */
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
   readonly #leases: DirectoryCache<Identity, Known>;
   readonly #kernel: KernelCache;

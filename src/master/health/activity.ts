@@ -40,7 +40,7 @@ const ADDED_REQUESTS: ReadonlyMap<string, 1 | -1> = new Map([
 ]);
 
 export class StoreCounts {
-  /** Of the driver, which may send any number of requests for one. */
+  /** Driver calls. Each may send any number of requests. */
   calls = 0;
   requests = 0;
   errors = 0;

@@ -54,7 +54,7 @@ export type WatchedCall = {
   readonly command: string;
   readonly source: string | null;
   readonly destination: string | null;
-  /** Of a call that names its file by id. */
+  /** Set if the call names its file by id. */
   readonly fileId: InodeId | null;
   readonly user: string;
   readonly peer: string;

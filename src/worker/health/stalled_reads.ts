@@ -16,7 +16,7 @@ const MOUNTS_MAX = 1024;
 type Reads = {
   ufsPath: string;
   runningCount: number;
-  /** Of the last answer, or of the first read after a pause. */
+  /** The time of the last answer, or of the first read after a pause. */
   progressMs: number;
   failedMs: number;
 };

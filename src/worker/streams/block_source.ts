@@ -64,7 +64,7 @@ export type Batch = {
 
 export interface BlockSource {
   readonly kind: "local" | "ufs";
-  /** What a read that fails has probably waited for. */
+  /** The origin to which a failed read's wait is attributed. */
   readonly expectedOrigin: Origin;
   /** End of the source's bytes, at most the end of the range. */
   readonly endBytes: number;

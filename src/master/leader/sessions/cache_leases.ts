@@ -35,7 +35,7 @@ type Watch = {
   isOfLease?: boolean;
   rows?: Rows | undefined;
 };
-/** What a client may hold of a directory's pages. Without it, any change recalls all of them. */
+/** The rows of a directory that a client may hold. Without them, a change recalls all pages. */
 type Rows = {
   /** No page covers a child with a greater id, which new files have. */
   newestId: bigint;

@@ -30,7 +30,7 @@ type Directory = {
   createdMs: number;
   /** Whether the last lookup of an unknown name found nothing. */
   hasMissed: boolean;
-  /** Of the last listing, for as long as the namespace agrees with it. */
+  /** The last listing's digests, kept while the namespace agrees with it. */
   digests?: readonly PageDigest[] | undefined;
   /** Whether that listing has found a change, so that the next one probably will. */
   isChanging?: boolean;
