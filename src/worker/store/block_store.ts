@@ -286,10 +286,10 @@ export class BlockStore {
     for (const listener of this.#listeners) listener({ kind, blockId });
   }
 
-  /** Readers find packed and extra blocks by themselves, so the masters may learn of them later. */
+  /** Readers find a packed block by its owner, so the masters need not learn of it at once. */
   #tellOfCaching(kind: "added" | "removed", entry: BlockEntry): void {
     const blockId = entry.id;
-    if (!entry.isExtra && this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
+    if (this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
     else for (const listener of this.#listeners) listener({ kind, blockId, mayWait: true });
   }
 

@@ -21,7 +21,7 @@ import {
 const BLOCK = pattern(2 * PAGE_BYTES + 100, 7);
 const FIXTURE = "test/fixtures/worker/page_table_v1.bin";
 
-function cachePage(store: BlockStore, page: number) {
+function cachePage(store: BlockStore, page: number, { isExtra = false } = {}) {
   const startBytes = page * PAGE_BYTES;
   const bytes = BLOCK.subarray(startBytes, startBytes + PAGE_BYTES);
   return store.cachePages({
@@ -30,6 +30,7 @@ function cachePage(store: BlockStore, page: number) {
     startBytes,
     bytes,
     isLoad: false,
+    isExtra,
   });
 }
 
@@ -74,5 +75,15 @@ test("clients can neither read nor write under the id of a partial block", () =>
     assert.equal(await store.lockLocal(partialIdOf(id(1)), new AbortController().signal), null);
     const writing = store.createWriter(partialIdOf(id(2)), { reserveBytes: 1, isPinned: false });
     await assert.rejects(writing, { status: "INVALID_ARGUMENT" });
+    await store.close();
+  }));
+
+test("pages from a peer are reported without waiting, since only reported blocks can be freed", () =>
+  inFolder(async (folder) => {
+    const store = await open(folder);
+    const changes: unknown[] = [];
+    store.onChange((change) => changes.push(change));
+    await cachePage(store, 0, { isExtra: true });
+    assert.deepEqual(changes, [{ kind: "added", blockId: partialIdOf(id(1)) }]);
     await store.close();
   }));
