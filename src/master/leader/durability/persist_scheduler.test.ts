@@ -401,6 +401,36 @@ test("files that fail or wait never block later ones", async () => {
   );
 });
 
+test("a file that was skipped, even twice, does not wait for the backlog behind it", async () => {
+  const scene = new Scene({ concurrencyMax: 1 });
+  const addMany = (first: number) => Array.from({ length: 50 }, (_, at) => scene.add(first + at));
+  const [oldest, skipped, backlog] = [scene.add(1), addMany(100), addMany(200)];
+  scene.blocks.hold("w-a", ...backlog);
+  scene.scheduler.start();
+  for (const found of [skipped, [oldest]]) {
+    scene.blocks.hold("w-a", ...found);
+    for (let count = 0; count < 3; count++) {
+      scene.control.last().succeed();
+      await scene.time.pass(1.5 * POLL_MS);
+    }
+  }
+  assert.ok(scene.queue.persistedPaths.includes(oldest.tempUfsPath));
+});
+
+test("old files that are queued again and again leave slots for later ones", async () => {
+  const scene = new Scene({ concurrencyMax: 1 });
+  const queueOld = () => [1, 2, 3].map((container) => scene.add(container));
+  const later = scene.add(4);
+  scene.blocks.hold("w-a", ...queueOld(), later);
+  scene.scheduler.start();
+  for (let count = 0; count < 8; count++) {
+    scene.control.last().succeed();
+    await scene.time.pass(1.5 * POLL_MS);
+    queueOld();
+  }
+  assert.ok(scene.queue.persistedPaths.includes(later.tempUfsPath));
+});
+
 test("a file whose name the store keeps refusing waits longer each time", async () => {
   const scene = new Scene();
   const task = scene.add(1);

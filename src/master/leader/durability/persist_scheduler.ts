@@ -104,6 +104,8 @@ export type PersistSchedulerOptions = {
 const RETRY = { minMs: 1000, maxMs: 3_600_000 };
 /** Files examined in one scan; limits how long the event loop is blocked. */
 const SCAN_MAX = 1024;
+/** The same for skipped files, most of which may still be unable to start. */
+const RESCAN_MAX = 128;
 /** Reading a task costs as much as passing over so many files. */
 const READ_COST = 4;
 /** Pause between two scans while the queue has more. */
@@ -143,6 +145,8 @@ type Waiter = {
   readonly reject: (error: Error) => void;
 };
 type FreeSlots = { there: number; away: number };
+/** The last file that a scan has examined; null before the first. */
+type Cursor = { fileId: InodeId | null };
 type Retry = {
   readonly attempts: number;
   dueMs: number;
@@ -189,7 +193,10 @@ export class PersistScheduler {
    * Position in the queue, which is read in rounds, so that tasks that cannot start do not block
    * later ones.
    */
-  #cursor: InodeId | null = null;
+  readonly #cursor: Cursor = { fileId: null };
+  /** Position among the files before `#cursor`. It advances only while none of them can start. */
+  readonly #rescanCursor: Cursor = { fileId: null };
+  #scanCount = 0;
   #round = 0;
   #refill: Promise<void> | null = null;
   #timer: Timer | null = null;
@@ -231,7 +238,7 @@ export class PersistScheduler {
   start(): void {
     invariant(!this.#leadership.isHeld, "leadership is gained once before it is lost");
     this.#leadership.begin();
-    this.#cursor = null;
+    this.#cursor.fileId = null;
     this.#pump();
   }
 
@@ -317,24 +324,41 @@ export class PersistScheduler {
     for (const { fileIds, resolve } of this.#waiters)
       resolve(this.#startEarly(fileIds, live, free));
     this.#waiters.clear();
-    const hasEnded = this.#scan(live, free);
+    // The cursors take turns at free slots, so that neither starves the other.
+    if (free.there > 0 && this.#scanCount++ % 2 === 1) this.#rescan(live, free);
+    const hasEnded = this.#scan(live, free, this.#cursor, { count: SCAN_MAX });
     if (hasEnded) this.#endRound();
     // Without a free slot, the next task that ends calls #pump().
     const hasMore = !hasEnded && free.there > 0;
     this.#arm(hasMore ? SCAN_PAUSE_MS : this.#parts.options.pollMs);
   }
 
+  /** Starts the oldest files that this round has passed. A round lasts as long as a backlog. */
+  #rescan(live: ReadonlyMap<WorkerId, WorkerNetAddress>, free: FreeSlots): void {
+    const lastId = this.#cursor.fileId;
+    if (lastId === null) return;
+    const countBefore = this.#running.size;
+    const hasEnded = this.#scan(live, free, this.#rescanCursor, { count: RESCAN_MAX, lastId });
+    if (hasEnded || this.#running.size > countBefore) this.#rescanCursor.fileId = null;
+  }
+
   /**
-   * Starts tasks among the next `SCAN_MAX`.
+   * Starts tasks among those after a cursor, and advances it.
    * @param free is reduced by those that were started
-   * @returns whether the end of the queue was reached
+   * @returns whether the end of the queue, or `limit.lastId`, was reached
    */
-  #scan(live: ReadonlyMap<WorkerId, WorkerNetAddress>, free: FreeSlots): boolean {
+  #scan(
+    live: ReadonlyMap<WorkerId, WorkerNetAddress>,
+    free: FreeSlots,
+    cursor: Cursor,
+    limit: { readonly count: number; readonly lastId?: InodeId },
+  ): boolean {
     if (free.there <= 0) return false;
-    let left = SCAN_MAX;
-    for (const { fileId, mountId, isDeferred, read } of this.#parts.queue.waiting(this.#cursor)) {
+    let left = limit.count;
+    for (const { fileId, mountId, isDeferred, read } of this.#parts.queue.waiting(cursor.fileId)) {
+      if (limit.lastId !== undefined && fileId > limit.lastId) break;
       if (free.there <= 0 || left <= 0) return false;
-      this.#cursor = fileId;
+      cursor.fileId = fileId;
       left -= 1;
       const state = this.#stateOf(mountId);
       if (!this.#isDue(fileId) || isDeferred || free[state] <= 0) continue;
@@ -411,7 +435,7 @@ export class PersistScheduler {
       if (seenInRound < this.#round && !this.#running.has(fileId)) this.#forget(fileId);
     }
     this.#round++;
-    this.#cursor = null;
+    this.#cursor.fileId = null;
   }
 
   #forget(fileId: InodeId): void {
