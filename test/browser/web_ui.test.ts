@@ -84,7 +84,8 @@ test("S0-34 S0-32 every page of the leading master shows its data, and nothing c
     const tab = await Tab.open(browser, { colorScheme });
     for (const [route, heading] of pagesIn(MASTER_PAGES, colorScheme)) {
       await tab.show(base, route, heading);
-      assert.equal(await tab.page.locator(".notice.bad").count(), 0, `${heading}: no bad news`);
+      const notices = await tab.page.locator(".notice.bad").allTextContents();
+      assert.equal(notices.length, 0, `${heading}: ${notices}`);
       assert.deepEqual(await tab.cutOff(), [], heading);
       await tab.shot(`master-${route}-${colorScheme}`);
     }

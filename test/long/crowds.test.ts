@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { FileSystem } from "../../src/library.ts";
+import { type FileStatus, FileSystem } from "../../src/library.ts";
 import { type ClusterOptions, LocalCluster } from "../process/local_cluster.ts";
 
 const MIB = 2 ** 20;
@@ -37,7 +37,12 @@ test("10,000 files that are written at once on three masters all reach the store
   const { files, stored } = await start(t, { masters: 3, workers: 2 });
   const paths = Array.from({ length: 10_000 }, (_, number) => `/crowd/${number}`);
   await Promise.all(paths.map((path) => files.writeFile(path, Buffer.from(path))));
-  for (const path of paths) assert.equal(String(await stored(path)), path);
+  // In the order of the persist queue, so that no single wait spans thousands of uploads.
+  const queued: FileStatus[] = [];
+  for await (const status of files.listStatus("/crowd")) queued.push(status);
+  queued.sort((one, other) => Number(one.id - other.id));
+  assert.deepEqual(queued.map(({ path }) => path).sort(), paths.sort());
+  for (const { path } of queued) assert.equal(String(await stored(path)), path);
 });
 
 test("writers of every type go on while the cache is full", async (t) => {
