@@ -32,6 +32,8 @@ export type CacheWish = {
   readonly ufs: OpenUfsBlockOptions | null;
   /** Whether it follows a read, instead of a request to load. Default: false. */
   readonly isPassive?: boolean;
+  /** Other workers that have the block are asked before the under store. */
+  readonly findsHolders?: boolean;
 };
 
 /** The jobs of a mount. */
@@ -164,13 +166,13 @@ export class CacheJobs {
   }
 
   async #fetch(wish: CacheWish): Promise<void> {
-    const { source, ufs, blockId, lengthBytes, isPassive = false } = wish;
+    const { source, ufs, blockId, lengthBytes, isPassive = false, findsHolders = false } = wish;
     const { fetcher, fillsBlocks } = this.#deps;
     if (isInUfs(ufs)) {
       const block = coldBlockOf(blockId, { ...ufs, blockSize: lengthBytes, noCache: false }, 0);
       const sources = { holder: source ?? undefined, isPeerOnly: isPassive && !fillsBlocks };
       const purpose = isPassive && source !== null ? "passive" : "load";
-      return fetcher.load({ ...block, ...sources }, purpose);
+      return fetcher.load({ ...block, ...sources, findsHolders }, purpose);
     }
     if (source !== null) return this.#replicate(source, wish);
     throw new RockpoolError("NOT_FOUND", `No source to cache block ${blockId} from`);

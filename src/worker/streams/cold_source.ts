@@ -53,11 +53,12 @@ export class ColdSource implements BlockSource {
 
   async close(): Promise<void> {
     const { fetcher, jobs } = this.#deps;
-    const { id: blockId, lengthBytes, isCached, relay } = this.#block;
+    const { id: blockId, lengthBytes, isCached, relay, findsHolders = false } = this.#block;
     // The waits of a chain would add up.
     if (relay !== undefined && this.#origin !== "store") return;
     await fetcher.settled(this.#block);
-    if (isCached) jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs });
+    if (isCached)
+      jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs, findsHolders });
   }
 
   readonly #batchOf = (bytes: Uint8Array, isFromPeer: boolean): Batch | null => {
