@@ -16,8 +16,6 @@ const FIRST_REFRESH_MS = 1_000;
  * user can read why.
  */
 const MOVE_AFTER_MS = 1_000;
-/** A single failed request is ignored, since the network may have short interruptions. */
-const FAILURES_BEFORE_SEARCH = 1;
 
 export type Sample = {
   readonly atMs: number;
@@ -94,7 +92,8 @@ class Store {
       this.#set({ status, metrics, history, silentSinceMs: null, nextLeader: null });
     } catch {
       this.#failures += 1;
-      await this.#onSilence();
+      // One failure proves nothing: a request also times out while the browser has frozen the page.
+      await (this.#failures === 1 ? this.refresh() : this.#onSilence());
     }
   }
 
@@ -112,7 +111,7 @@ class Store {
     const { status, silentSinceMs } = this.#live;
     const sinceMs = silentSinceMs ?? Date.now();
     this.#set({ ...this.#live, silentSinceMs: sinceMs });
-    if (status === null || this.#failures < FAILURES_BEFORE_SEARCH) return;
+    if (status === null) return;
     const others = masterWebs(status).filter((web) => web !== location.host);
     const nextLeader = await findLeader(others);
     this.#set({ ...this.#live, nextLeader });

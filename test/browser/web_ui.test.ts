@@ -9,7 +9,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import type { Browser } from "playwright-core";
+import type { Browser, Route } from "playwright-core";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { missingBrowser, openBrowser, PATIENCE_MS, Tab } from "./browser.ts";
 
@@ -404,6 +404,20 @@ test("one click and a confirmation change the leader, and the page tells how lon
   await page.locator(".anatomy").waitFor();
   await tab.shot("raft-after-election");
   assert.deepEqual(tab.complaints, []);
+  await tab.close();
+});
+
+test("a single failed request for the status raises no alarm", { skip }, async () => {
+  const tab = await Tab.open(browser);
+  await tab.show(await leaderWeb(), "mounts", "Mounts");
+  let count = 0;
+  const second = await new Promise<Route>((resolve) => {
+    void tab.page.route("**/rockpool/status", (route) =>
+      ++count === 1 ? route.abort() : resolve(route),
+    );
+  });
+  assert.deepEqual(await tab.page.locator(".notice.bad").allTextContents(), []);
+  await second.continue();
   await tab.close();
 });
 
