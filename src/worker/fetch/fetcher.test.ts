@@ -9,6 +9,8 @@ import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES as MiB, PAGE_BYTES } from "../../common/limits.ts";
 import { byOwnership } from "../../common/placement.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { Routing } from "../../proto/gen/rockpool_internal.ts";
+import { readBlockCall } from "../../rpc/read_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
@@ -70,7 +72,7 @@ function clientOf(fixture: Fixture) {
     /** Reads, and compares the bytes. */
     async read(part: Part, more = {}) {
       const request = requestOf(part);
-      const call = await fixture.channel.bidi(methods.ReadBlock);
+      const call = await fixture.channel.bidi(readBlockCall);
       call.send({ ...request, ...more });
       const first = request.openUfsBlockOptions.offsetInFile + request.offset;
       let at = first;
@@ -129,6 +131,22 @@ test("with fillsBlocks, a part brings the whole block", () =>
     async ({ read, store, fixture }) => {
       await read({ offset: 5, length: 5 });
       await until(() => fixture.master.commits.length === 1);
+      assert.equal(store.fetchedBytes, BLOCK_BYTES);
+    },
+    { fetch: { fillsBlocks: true } },
+  ));
+
+test("with fillsBlocks, the rest of a block comes from a peer that holds it", () =>
+  withStore(
+    async ({ read, requestOf, store, fixture }) => {
+      const { master } = fixture;
+      const [peer, request] = [await fixture.startPeer(), requestOf({})];
+      master.persistenceOf = () => "PERSISTED";
+      master.workerPorts = [fixture.port, peer.port];
+      await peer.channel.unary(methods.Cache, request);
+      master.places.set(request.blockId, [{ host: "127.0.0.1", port: peer.port }]);
+      await read({ length: 5 }, { routing: Routing.OWNER });
+      await until(() => master.commits.length === 2);
       assert.equal(store.fetchedBytes, BLOCK_BYTES);
     },
     { fetch: { fillsBlocks: true } },
