@@ -56,7 +56,6 @@ function sampleOf(metrics: MetricsJson): Sample {
 
 class Store {
   #live = EMPTY;
-  #failures = 0;
   #stays = false;
   readonly #listeners = new Set<(live: Live) => void>();
 
@@ -82,18 +81,23 @@ class Store {
   }
 
   async refresh(): Promise<void> {
+    if (await this.#load()) return;
+    // One failure proves nothing: a request also times out while the browser has frozen the page.
+    if (this.#live.silentSinceMs !== null || !(await this.#load())) await this.#onSilence();
+  }
+
+  /** @returns false if the process does not answer */
+  async #load(): Promise<boolean> {
     try {
       const [status, metrics] = await Promise.all([
         ask<StatusDocument>("/api/v1/rockpool/status"),
         ask<MetricsJson>("/metrics/json/"),
       ]);
-      this.#failures = 0;
       const history = [...this.#live.history, sampleOf(metrics)].slice(-HISTORY_MAX);
       this.#set({ status, metrics, history, silentSinceMs: null, nextLeader: null });
+      return true;
     } catch {
-      this.#failures += 1;
-      // One failure proves nothing: a request also times out while the browser has frozen the page.
-      await (this.#failures === 1 ? this.refresh() : this.#onSilence());
+      return false;
     }
   }
 
