@@ -131,9 +131,9 @@ export class Auditor {
   }
 
   async #pending(load: "ALWAYS" | "NEVER"): Promise<string | undefined> {
-    const { changes, files: unpersisted } = await this.#files.admin.unfinishedInStores();
-    const queued = changes.filter(({ isRefused }) => !isRefused);
-    if (queued.length > 0) return JSON.stringify(queued);
+    const unfinished = await this.#files.admin.unfinishedInStores();
+    const { changes, pendingCount = 0, files: unpersisted } = unfinished;
+    if (pendingCount > 0) return JSON.stringify({ pendingCount, changes });
     const files = await this.#list(load);
     // Only an external change can keep a file from being persisted for good.
     const failing = files.filter(({ path }) =>
