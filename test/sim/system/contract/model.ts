@@ -354,7 +354,11 @@ export function stepsOf(history: History, call: Call): Step[] {
   const isBusy = (state: State) =>
     call.kind !== "read" &&
     pathsWhere(state, ({ content }) => content === INCOMPLETE).some((path) => concerns(call, path));
-  return [only((state) => succeed(state).length === 0 || isBusy(state)), ...steps];
+  const isSameFile = (state: State) =>
+    call.kind === "rename" && isOnMount(call) && state[call.path]?.node === state[call.to]?.node;
+  const mayFail = (state: State) =>
+    succeed(state).length === 0 || isBusy(state) || isSameFile(state);
+  return [only(mayFail), ...steps];
 }
 
 /**

@@ -250,10 +250,12 @@ export class Kernel {
     });
   }
 
+  /** Linux sends no request for two links of one file, and `mv` reports them as an error. */
   rename(path: string, to: string): Promise<unknown> {
     return this.#byPath(async () => {
-      const { parent, name } = await this.#vacate(path);
-      await this.#vacate(to).catch(nullIfMissing);
+      const { parent, name, node } = await this.#vacate(path);
+      const replaced = await this.#vacate(to).catch(nullIfMissing);
+      if (replaced?.node === node) throw new Errno("EEXIST");
       const toNode = await this.#lookup(dirname(to));
       return this.send(parent, { kind: "rename", name, toNode, toName: basename(to), flags: 0 });
     });
@@ -273,8 +275,8 @@ export class Kernel {
   /** Looks up a name that is about to go. */
   async #vacate(path: string) {
     const [parent, name] = [await this.#lookup(dirname(path)), basename(path)];
-    await this.#child(parent, name);
+    const node = await this.#child(parent, name);
     this.#caches.names.delete(`${parent}/${name}`);
-    return { parent, name };
+    return { parent, name, node };
   }
 }
