@@ -104,3 +104,8 @@ export const SMALL_FILE_BYTES = 1024 * 1024;
 
 /** Directory leases that one call renews. Each may start a listing. */
 export const RENEWALS_MAX = 32;
+
+/**
+ * A login that was not used for three days ends: `alluxio.security.stale.channel.purge.interval`.
+ */
+export const LOGIN_STALE_MS = 3 * 24 * 3_600_000;

@@ -120,11 +120,6 @@ export function impersonationRules(
   return rules;
 }
 
-/**
- * A login that was not used for three days ends: `alluxio.security.stale.channel.purge.interval`.
- */
-export const LOGIN_STALE_MS = 3 * 24 * 3_600_000;
-
 /** Ends the process when a handler failed because of a bug. */
 export function endOnBug(
   context: DaemonContext,

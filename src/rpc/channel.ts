@@ -12,6 +12,7 @@
 
 import { randomUUID } from "node:crypto";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { LOGIN_STALE_MS } from "../common/limits.ts";
 import { ConnectTimeout, connectHttp2, type Http2Client } from "../h2/client.ts";
 import {
   ChannelAuthenticationScheme,
@@ -132,6 +133,9 @@ export function openChannel(options: ChannelOptions): RpcChannel {
   return new Http2Channel(options);
 }
 
+/** An older login could expire just as a two-way call begins, and those are not repeated. */
+const LOGIN_IDLE_MS_MAX = 0.9 * LOGIN_STALE_MS;
+
 class Http2Channel implements RpcChannel {
   readonly address: string;
   readonly #options: ChannelOptions;
@@ -139,6 +143,7 @@ class Http2Channel implements RpcChannel {
   #connection: Promise<Way> | null = null;
   /** Resolves after the login; null when a new login is needed. */
   #login: Promise<Login> | null = null;
+  #loginUsedMs = 0;
   /** The last login under which calls were made. Some may still be on their way. */
   #lastChannelId: string | undefined;
   #isClosed = false;
@@ -333,8 +338,20 @@ class Http2Channel implements RpcChannel {
     throwIfAborted(signal);
     if (isAuthenticated === false || this.#options.auth.kind === "none")
       return orAborted(this.#connect(), signal);
-    this.#login ??= this.#logIn();
+    const nowMs = performance.now();
+    if (this.#login === null) this.#login = this.#logIn();
+    else if (nowMs - this.#loginUsedMs > LOGIN_IDLE_MS_MAX) this.#login = this.#renew(this.#login);
+    this.#loginUsedMs = nowMs;
     return orAborted(this.#login, signal);
+  }
+
+  /** The former login ends last, or the server would conclude that its client has left. */
+  #renew(former: Promise<Login>): Promise<Login> {
+    const login = this.#logIn();
+    void Promise.allSettled([former, login]).then(([made]) => {
+      if (made.status === "fulfilled") made.value.end();
+    });
+    return login;
   }
 
   /** Makes the next call log in again, unless that has happened since `way` was used. */

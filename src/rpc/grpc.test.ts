@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { after, test } from "node:test";
+import { after, mock, test } from "node:test";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
+import { LOGIN_STALE_MS } from "../common/limits.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { SaslAuthenticationService } from "../proto/gen/sasl_server.ts";
@@ -162,6 +163,29 @@ const withStatus =
   (status: string, text = /./) =>
   (error: unknown) =>
     isRockpoolError(error) && error.status === status && text.test(error.message);
+
+both("a login that may have expired is renewed before its next call", async () => {
+  const { port, sasl } = await serve(recorder());
+  const channel = open(port);
+  const callerOf = mock.method(sasl, "callerOf");
+  const ids: unknown[] = [];
+  let nowMs = performance.now();
+  const clock = mock.method(performance, "now", () => nowMs);
+  try {
+    for (const idleMs of [0, LOGIN_STALE_MS / 2, LOGIN_STALE_MS / 2, LOGIN_STALE_MS, 0]) {
+      nowMs += idleMs;
+      await channel.unary(fs.Exists, { path: "/alice" });
+      ids.push(callerOf.mock.calls.at(-1)?.arguments[0]);
+    }
+  } finally {
+    clock.mock.restore();
+  }
+  assert.deepEqual(
+    ids.map((id) => ids.indexOf(id)),
+    [0, 0, 0, 3, 3],
+  );
+  assert.equal(callerOf.mock.calls[0]?.result?.presence?.leftMs, null);
+});
 
 both("unary calls carry the caller, answers, statuses and messages", async () => {
   const { port, events } = await serve(recorder());

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { LOGIN_STALE_MS } from "../../common/limits.ts";
 import { zookeeperServers } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { formatHostPort, parseHostPort } from "../../conf/key_spec.ts";
@@ -26,13 +27,7 @@ import { openRpcServer } from "../../rpc/open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../../rpc/sasl.ts";
 import type { RpcServer, ServiceTable } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
-import {
-  type DaemonContext,
-  endOnBug,
-  impersonationRules,
-  LOGIN_STALE_MS,
-  processUser,
-} from "../daemon.ts";
+import { type DaemonContext, endOnBug, impersonationRules, processUser } from "../daemon.ts";
 import { mountSecrets } from "../stores/mount_secrets.ts";
 import { holderIn, passwordCheck } from "../web_login.ts";
 import { metricReading } from "./metrics.ts";

@@ -7,7 +7,7 @@ import { accessSync, chmodSync, constants } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { TIMER_MS_MAX } from "../../common/limits.ts";
+import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../common/limits.ts";
 import { masterRpcAddresses, zookeeperServers } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -45,7 +45,6 @@ import {
   type DaemonContext,
   endOnBug,
   impersonationRules,
-  LOGIN_STALE_MS,
   machineName,
   processCredentials,
   processUser,
