@@ -223,9 +223,14 @@ export class Nodes {
     return node;
   }
 
+  /** The next status of its file gets a new node, as if the kernel had forgotten this one. */
+  retire(node: Node): void {
+    if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
+  }
+
   /** The masters have evicted the node's metadata, and loaded it again. */
   reidentify(node: Node, { nodeId }: FileStatus): void {
-    if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
+    this.retire(node);
     node.nodeId = nodeId;
     this.#touch(node);
     if (!this.#byNodeId.has(nodeId)) this.#byNodeId.set(nodeId, node);
@@ -276,7 +281,7 @@ export class Nodes {
     if (node.lookups > 0 || node.openCount > 0) return;
     invariant(node.open === null, "an open node is not forgotten");
     this.#byId.delete(id);
-    if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
+    this.retire(node);
     this.#unname(node);
   }
 }

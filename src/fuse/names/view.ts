@@ -71,6 +71,17 @@ function isKeptByLease({ status, watch }: Known): boolean {
   return hasBytes && status.isLeased === true && watch === undefined;
 }
 
+/**
+ * For a node that is found under a new name. The kernel would take its old and new name for hard
+ * links, and report a rename between them as done without a request. An open file keeps its node,
+ * since its programs must share their pages.
+ */
+function needsNewNode(node: Node, { status, askedAt }: Known): boolean {
+  const isCurrent = askedAt > Math.max(node.askedAt, node.changedAt);
+  const isClosed = (node.type === "file" || node.type === "symlink") && node.openCount === 0;
+  return status.linkCount === 1 && isCurrent && isClosed;
+}
+
 export class View {
   readonly cluster: Cluster;
   readonly nodes: Nodes;
@@ -339,9 +350,14 @@ export class View {
 
   /** The node of a name, which the kernel is about to be told. */
   nodeAt(parent: Node, name: string, known: Known): Node {
-    const node = this.nodes.of(known.status, known.askedAt);
-    if (node.lookups > 0 && (node.parent !== parent || node.name !== name))
+    let node = this.nodes.of(known.status, known.askedAt);
+    if (node.lookups > 0 && (node.parent !== parent || node.name !== name)) {
       node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
+      if (parent.children.get(name) !== node && needsNewNode(node, known)) {
+        this.nodes.retire(node);
+        node = this.nodes.of(known.status, known.askedAt);
+      }
+    }
     this.nodes.name(node, parent, name);
     this.learn(node, known);
     node.lookups += 1;

@@ -107,13 +107,38 @@ export function claims(context: Context): Workload {
     await raceForFree(path, CLIENTS);
   }
 
+  /** Both kernels have cached the old name. */
+  async function raceByRename(path: string): Promise<void> {
+    const [content, to] = [dice.version(), `${path}.claimed`];
+    const mounts = ["mount1", "mount2"] as const;
+    await files.writeFile(path, bytesOf(content));
+    for (const user of mounts) await cluster.perform(user, { kind: "read", path });
+    const rename = async (user: User) => {
+      await sleep(dice.below(dice.pick([5, 60])));
+      const { error = "ok" } = await cluster.perform(user, {
+        kind: "rename",
+        path,
+        to,
+        overwrites: true,
+        persists: false,
+      });
+      return error;
+    };
+    assert.deepEqual((await Promise.all(mounts.map(rename))).sort(), ["ENOENT", "ok"]);
+    await release(to, content, false);
+  }
+
   return {
-    start: () => files.createDirectory(DIRECTORY, { writeType: "THROUGH" }),
+    async start() {
+      await files.createDirectory(DIRECTORY, { writeType: "THROUGH" });
+      await observer.run(async () => {}); // skipped time would time its start out
+    },
     steps: {
       raceForFree: [12, () => raceForFree(nextPath())],
       raceForHeld: [2, () => raceForHeld(nextPath())],
       raceForAbandoned: [2, () => raceForAbandoned(nextPath())],
       raceForSlow: [2, () => raceForSlow(nextPath())],
+      raceByRename: [3, () => raceByRename(nextPath())],
       failover: [1, () => withFault(context, ["killLeader"])],
     },
     finish: async () =>
