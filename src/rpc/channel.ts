@@ -348,9 +348,11 @@ class Http2Channel implements RpcChannel {
   /** The former login ends last, or the server would conclude that its client has left. */
   #renew(former: Promise<Login>): Promise<Login> {
     const login = this.#logIn();
-    void Promise.allSettled([former, login]).then(([made]) => {
-      if (made.status === "fulfilled") made.value.end();
-    });
+    // A failed login has told its callers.
+    Promise.all([former, login]).then(
+      ([made]) => made.end(),
+      () => undefined,
+    );
     return login;
   }
 
