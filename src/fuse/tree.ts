@@ -182,7 +182,8 @@ export class Tree {
           this.#directories.syncAtOpen(node);
         throw error;
       });
-    await answering(this.#files.removing(actor, replaced, move), { ABORTED: "ESTALE" });
+    const moving = this.#view.renaming(node, this.#files.removing(actor, replaced, move));
+    await answering(moving, { ABORTED: "ESTALE" });
     nodes.unlink(toParent, toName);
     parent.children.delete(name);
     if (node !== undefined) nodes.name(node, toParent, toName);

@@ -95,6 +95,7 @@ export class View {
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
+  readonly #renaming = new Set<Node>();
   /** The tick of the last `acquired`. */
   #acquiredAt = 0;
 
@@ -124,6 +125,13 @@ export class View {
   /** This mount has changed a node. */
   changed(node: Node): void {
     node.changedAt = this.nodes.tick();
+  }
+
+  /** A lookup can overtake the answer to this mount's own rename, which must keep its node. */
+  renaming<T>(node: Node | undefined, rename: Promise<T>): Promise<T> {
+    if (node === undefined) return rename;
+    this.#renaming.add(node);
+    return rename.finally(() => this.#renaming.delete(node));
   }
 
   /** A name was created exclusively. If it is a lock, stat(2) must show all earlier writes. */
@@ -353,7 +361,8 @@ export class View {
     let node = this.nodes.of(known.status, known.askedAt);
     if (node.lookups > 0 && (node.parent !== parent || node.name !== name)) {
       node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
-      if (parent.children.get(name) !== node && needsNewNode(node, known)) {
+      const isMovedByOthers = parent.children.get(name) !== node && !this.#renaming.has(node);
+      if (isMovedByOthers && needsNewNode(node, known)) {
         this.nodes.retire(node);
         node = this.nodes.of(known.status, known.askedAt);
       }
