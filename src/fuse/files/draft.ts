@@ -120,8 +120,9 @@ export class Draft {
   /** @param known the latest status, whose changes have come before this one */
   defer(change: PosixAttributes, known: FileStatus): void {
     invariant(this.#upload?.isNamed === true, "only a new file has deferred attributes");
+    // The last whole millisecond, since others may still make a later change in the current one.
     const leaderMs =
-      changedMsOf(this.#upload.status) + Math.floor(performance.now() - this.#begunMs);
+      changedMsOf(this.#upload.status) + Math.floor(performance.now() - this.#begunMs) - 1;
     this.attributes = withDeferred(this.attributes, change, Math.max(leaderMs, changedMsOf(known)));
   }
 
