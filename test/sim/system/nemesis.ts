@@ -116,11 +116,13 @@ export class Nemesis {
 
   #applyLate<T>(apply: () => T): T {
     const storeBefore = this.#store.contents();
+    const etags = new Map(FILES.map((path) => [path, this.#store.etagOf?.(path)]));
     const result = apply();
     const [storeAfter, startMs] = [this.#store.contents(), performance.now()];
     for (const path of FILES) {
       const content = storedAt(storeAfter, path);
-      if (content === storedAt(storeBefore, path)) continue;
+      const hasSameEtag = this.#store.etagOf?.(path) === etags.get(path);
+      if (content === storedAt(storeBefore, path) && hasSameEtag) continue;
       this.#lateChanges.push({
         actor: "external",
         kind: "external",

@@ -70,6 +70,10 @@ export class Bucket implements Store {
     return contents;
   }
 
+  etagOf(path: string): string | undefined {
+    return this.#objects.get(path.slice(1))?.ETag;
+  }
+
   set(path: string, content: Content): void {
     if (content === ABSENT) this.#objects.delete(path.slice(1));
     else this.#put({ Key: path.slice(1), Body: bytesOf(content) });

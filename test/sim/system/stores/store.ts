@@ -8,6 +8,8 @@ import type { History, Stored } from "../contract/history.ts";
 
 export interface Store extends Pick<History, "isConditional" | "renamesByCopy"> {
   contents(paths?: string[]): Stored;
+  /** Where equal contents can have different ETags, it tells them apart. */
+  etagOf?(path: string): string | undefined;
   /** ABSENT deletes the file. */
   set(path: string, content: Content): void;
 }
