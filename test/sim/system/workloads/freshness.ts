@@ -205,6 +205,8 @@ export class Freshness implements Workload {
   /** A slow answer of the store is as old as its request. */
   async #changeDuringSync(path: string): Promise<void> {
     const { cluster, dice } = this.#context;
+    // A first listing is no sync: calls share it for as long as it runs.
+    await orNull(list(this.#files, dirname(path), "ONCE"));
     await this.#read(this.#anyReader(), path);
     cluster.inject({ kind: "slowReply", on: "request", nth: 1 + dice.below(4), durationMs: 2500 });
     await Promise.all([
