@@ -52,7 +52,7 @@ import type { FirstBackup } from "./first_backup.ts";
 import { MasterRestore } from "./restore.ts";
 
 /** How far a worker's report may be ahead of the journal entries that a master has applied. */
-const ORPHAN_GRACE_MS = 30_000;
+export const ORPHAN_GRACE_MS = 30_000;
 const PERSIST_CONCURRENCY = 512;
 const PERSIST_PER_WORKER = 8;
 const COPY_PER_WORKER = 4;

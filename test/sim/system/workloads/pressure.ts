@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ORPHAN_GRACE_MS } from "../../../../src/daemon/master/parts.ts";
 import { BLOCK_BYTES, bytesOf } from "../contract/content.ts";
 import { CHANGES, Tree } from "./tree.ts";
 import { type Context, eventually, outcomeOf, type Workload, withFault } from "./workload.ts";
@@ -110,9 +111,10 @@ export function pressure(context: Context): Workload {
     async finish() {
       await tree.finish();
       for (const path of tree.names.keys()) await tree.unlink(path);
-      await eventually("the caches are empty", async () =>
-        (await files.workers()).every(({ usedBytes }) => usedBytes === 0),
-      );
+      const areEmpty = async () =>
+        (await files.workers()).every(({ usedBytes }) => usedBytes === 0);
+      // Pages that are reported after their file's delete are orphans.
+      await eventually("the caches are empty", areEmpty, ORPHAN_GRACE_MS + 10 * HEARTBEAT_MS);
     },
   };
 }

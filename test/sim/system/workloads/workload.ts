@@ -49,8 +49,9 @@ export async function outcomeOf(call: Promise<unknown>): Promise<string> {
 export async function eventually(
   what: string,
   holds: () => boolean | Promise<boolean>,
+  limitMs = EVENTUALLY_MS,
 ): Promise<void> {
-  const deadlineMs = performance.now() + EVENTUALLY_MS;
+  const deadlineMs = performance.now() + limitMs;
   while (!(await holds())) {
     assert.ok(performance.now() < deadlineMs, `it never happens that ${what}`);
     await sleep(300);
