@@ -17,6 +17,7 @@ const JOURNAL = below("src", "raft/ journal/");
 const SHARED_JOURNAL = below("src", "ufs_journal/ zookeeper/");
 const JAVA_API = below("src", "proto/ master/services/ worker/streams/");
 const BUCKETS = below("src", "ufs/s3/ master/leader/store_ops/ master/leader/sync/");
+const UPGRADES = below("test/process", "mount_upgrade released rolling_upgrade");
 const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
 /** Each round waits for elections of stopped servers. `npm run test:services` does ten. */
 const TWO_ROUNDS = { ROCKPOOL_ROUNDS: "2" };
@@ -36,7 +37,7 @@ export const CORE = [
     isOnNode24: true,
   },
   { name: "processes", seconds: 770, files: ["test/process/"] },
-  { name: "mounts", seconds: 350, files: below("test/process", "mount lost_mount") },
+  { name: "mounts", seconds: 330, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
   // With reader processes, as every host with eight cores has them.
   {
@@ -48,7 +49,7 @@ export const CORE = [
       ...below("test/process", "overflow overwriting s3. tiers tls workers"),
     ],
   },
-  { name: "upgrades", seconds: 430, files: below("test/process", "released rolling_upgrade") },
+  { name: "upgrades", seconds: 540, files: UPGRADES },
   { name: "java-client", seconds: 340, files: ["test/interop/"] },
   { name: "write-counts", seconds: 80, files: ["test/services/write_counts"] },
   // These depend most on the internals of Node.
@@ -62,11 +63,8 @@ export const CORE = [
   // The files of "upgrades" differ from those of each release, because they gain that release.
   {
     name: "last-release",
-    seconds: 300,
-    // The tests of 0.4.0 fail if another lane installs the same program at the same time.
-    env: { ROCKPOOL_CACHE: `${process.env.ROCKPOOL_CACHE ?? ".cache"}/last-release` },
-    command:
-      "npm run test:released -- --changed test/smoke/ --except=test/process/released --except=test/process/rolling_upgrade",
+    seconds: 210,
+    command: `npm run test:released -- --changed test/smoke/ --except=${UPGRADES.join(" --except=")}`,
   },
 ];
 

@@ -13,8 +13,7 @@ import { useMount } from "./mounted_cluster.ts";
 import { buildRelease, hasRelease } from "./released_build.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-const RELEASE = "1cb65bf";
-const skip = reasonNotToMount() || !hasRelease(RELEASE);
+const RELEASES = ["1cb65bf", "28799a2"];
 
 /** Holds a lock and begins two files. When its input ends, it appends a removed file to both. */
 const PROGRAM = `
@@ -27,7 +26,12 @@ syswrite(STDOUT, "ready"); <STDIN>;
 my $rest = <$gone>;
 for my $file (@drafts) { syswrite($file, $rest); close($file) }`;
 
-describe(`a mount of ${RELEASE}`, { skip }, () => {
+for (const release of RELEASES)
+  describe(`a mount of ${release}`, { skip: reasonNotToMount() || !hasRelease(release) }, () =>
+    takeOverFrom(release),
+  );
+
+function takeOverFrom(release: string): void {
   const mounted = useMount();
   const { at, text } = mounted;
   const logs = () => `-Dalluxio.logs.dir=${join(mounted.cluster.dir, "mount-logs")}`;
@@ -35,7 +39,7 @@ describe(`a mount of ${RELEASE}`, { skip }, () => {
   async function remountWithRelease(): Promise<void> {
     assert.equal((await mounted.unmount(0)).exit, 0);
     await promisify(execFile)(process.execPath, [
-      ...[buildRelease(RELEASE), "mount", "-o", "recover", logs()],
+      ...[buildRelease(release), "mount", "-o", "recover", logs()],
       `-Dalluxio.master.rpc.addresses=${mounted.cluster.masters.join()}`,
       `-Drockpool.mount.spool.path=${join(mounted.cluster.dir, "spool")}`,
       ...["/", at(".")],
@@ -68,4 +72,4 @@ describe(`a mount of ${RELEASE}`, { skip }, () => {
     assert.deepEqual(await ended, [0, null]);
     for (const path of ["/new", "/rewritten"]) assert.equal(await text(path), "before after");
   });
-});
+}

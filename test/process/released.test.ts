@@ -27,6 +27,7 @@ const FEATURE_LEVELS: Readonly<Record<string, number>> = {
   "46ce0a8": 11,
   "14cedc8": 12,
   "1cb65bf": 13,
+  "28799a2": 14,
 };
 const DAY_MS = 86_400_000;
 

@@ -20,6 +20,7 @@ const RELEASES = [
   { release: "46ce0a8", hasLeases: false },
   { release: "14cedc8", hasLeases: true },
   { release: "1cb65bf", hasLeases: true },
+  { release: "28799a2", hasLeases: true },
 ];
 const UNDER_LOAD = /^\/load(\/|$)/;
 
