@@ -1,7 +1,7 @@
 /**
  * The documentation as a test: links lead to files and headings that exist, and so do the paths of
- * sources that are named; the page of commands has every command. `ROCKPOOL_WRITE_DOCS=1 npm run
- * unit -- test/docs` writes that page anew, and the figures that come from bench/results/readme.
+ * sources that are named; generated pages are up to date. `npm run docs` writes them anew: commands,
+ * properties, and the figures that come from bench/results/readme.
  * @module
  */
 import assert from "node:assert/strict";
@@ -12,10 +12,13 @@ import { FIGURE_PAGES, withFigures, writeFigures } from "../bench/readme/figures
 import { LOCAL_USAGE } from "../src/local/commands.ts";
 import { OLD_WORDS } from "../src/shell/command_groups.ts";
 import { allCommands } from "../src/shell/shell_fixture.ts";
+import { propertiesPage } from "./properties_page.ts";
 
 /** Not in the repository. */
 const MADE_BY_RUNS = ["test/fuzz/findings/"];
 const COMMANDS_PAGE = "docs/reference/commands.md";
+const PROPERTIES_PAGE = "docs/reference/properties.md";
+const IS_WRITING = process.env["ROCKPOOL_WRITE_DOCS"] === "1";
 /** `[text](target)`, with no blank in the target. */
 const LINK = /\]\(([^)\s]+)\)/g;
 /** Not behind another folder, a URL or a variable. */
@@ -47,6 +50,16 @@ function anchorsOf(text: string): ReadonlySet<string> {
   }
   return found;
 }
+
+// First, since the other tests read this page.
+test("the page of properties has what their declarations say", () => {
+  const wanted = propertiesPage();
+  if (IS_WRITING) writeFileSync(PROPERTIES_PAGE, wanted);
+  assert.ok(
+    readFileSync(PROPERTIES_PAGE, "utf8") === wanted,
+    `${PROPERTIES_PAGE} is generated from src/conf, and out of date: run \`npm run docs\``,
+  );
+});
 
 test("links between pages lead to files and headings", () => {
   const broken: string[] = [];
@@ -85,7 +98,7 @@ test("paths of sources that pages name exist", () => {
 });
 
 test("the figures of the README's bench are those of its results", () => {
-  if (process.env["ROCKPOOL_WRITE_DOCS"] === "1") writeFigures();
+  if (IS_WRITING) writeFigures();
   for (const path of FIGURE_PAGES) {
     const text = readFileSync(path, "utf8");
     assert.match(text, /<!-- figures jobs -->/);
@@ -104,7 +117,7 @@ async function commandsPage(): Promise<string> {
     "options, exit codes and examples of a command. See also the",
     "[rules for all commands](compatibility.md#commands) and the [exit codes](exit_codes.md).",
     "",
-    "This page is generated: `ROCKPOOL_WRITE_DOCS=1 npm run unit -- test/docs`.",
+    "This page is generated: `npm run docs`.",
   ];
   for (const group of new Set(commands.map((one) => one.group))) {
     lines.push("", `## ${group}`, "", "| command | does |", "|---|---|");
@@ -120,12 +133,12 @@ async function commandsPage(): Promise<string> {
 
 test("the page of commands has every command with its usage", async () => {
   const wanted = await commandsPage();
-  if (process.env["ROCKPOOL_WRITE_DOCS"] === "1") writeFileSync(COMMANDS_PAGE, wanted);
+  if (IS_WRITING) writeFileSync(COMMANDS_PAGE, wanted);
   const there = readFileSync(COMMANDS_PAGE, "utf8");
   const firstCells = wanted.split("\n").map((line) => line.split(" | ")[0] ?? "");
   assert.deepEqual(
     firstCells.filter((start) => start.startsWith("| `") && !there.includes(start)),
     [],
-    "ROCKPOOL_WRITE_DOCS=1 npm run unit -- test/docs writes it anew",
+    `${COMMANDS_PAGE} is out of date: run \`npm run docs\``,
   );
 });

@@ -33,7 +33,7 @@ export const CommonKeys = {
   }),
   workDir: keySpec("alluxio.work.dir", LOCATION, `\${alluxio.home}`, {
     scope: "SERVER",
-    doc: "The folder under which journal, metastore and logs lie unless told otherwise",
+    doc: "The default parent folder of journal, metastore and logs",
   }),
   logsDir: keySpec("alluxio.logs.dir", LOCATION, `\${alluxio.work.dir}/logs`, {
     scope: "ALL",
@@ -45,11 +45,11 @@ export const CommonKeys = {
   }),
   version: keySpec("alluxio.version", STRING, "2.9.4", {
     scope: "ALL",
-    doc: "The version whose protocol is spoken",
+    doc: "The version of Alluxio that is reported to clients",
   }),
   debug: keySpec("alluxio.debug", BOOLEAN, "false", {
     scope: "SERVER",
-    doc: "Log more",
+    doc: "Log at debug level",
   }),
   siteConfDir: unsetKeySpec("alluxio.site.conf.dir", LIST, {
     scope: "ALL",
@@ -57,7 +57,7 @@ export const CommonKeys = {
   }),
   ipAddressUsed: keySpec("alluxio.network.ip.address.used", BOOLEAN, "false", {
     scope: "ALL",
-    doc: "A process without a configured host name calls itself by its address, not by its name",
+    doc: "A process without a configured host name advertises its IP address",
   }),
   authenticationTimeout: keySpec(
     "alluxio.network.connection.auth.timeout",
@@ -71,7 +71,7 @@ export const CommonKeys = {
     "ShellBasedUnixGroupsMapping",
     {
       scope: "ALL",
-      doc: "Groups of users: those of the master's operating system, or one that is called as the user",
+      doc: "Where users' groups come from: the master's operating system, or one group with the user's name",
     },
   ),
   authenticationType: keySpec(
@@ -109,7 +109,7 @@ export const CommonKeys = {
   ),
   umask: keySpec("alluxio.security.authorization.permission.umask", MODE, "022", {
     scope: "ALL",
-    doc: "Bits taken off the mode of what is made",
+    doc: "Bits that are removed from the modes of new files and directories",
   }),
   webUiEnabled: keySpec("alluxio.web.ui.enabled", BOOLEAN, "true", {
     scope: "SERVER",
@@ -117,7 +117,7 @@ export const CommonKeys = {
   }),
   webRefreshInterval: keySpec("alluxio.web.refresh.interval", POSITIVE_DURATION, "2s", {
     scope: "SERVER",
-    doc: "Pace at which an open page of the web UI asks for news",
+    doc: "How often an open page of the web UI refreshes",
   }),
   webFileInfoEnabled: keySpec("alluxio.web.file.info.enabled", BOOLEAN, "true", {
     scope: "SERVER",
@@ -149,12 +149,12 @@ export const CommonKeys = {
     `\${alluxio.conf.dir}/core-site.xml:\${alluxio.conf.dir}/hdfs-site.xml`,
     {
       scope: "SERVER",
-      doc: "Hadoop's site files, parted by colons: which name nodes an hdfs:// URI means; those that are missing are left out",
+      doc: "Hadoop's site files, separated by colons, which resolve hdfs:// URIs; missing files are skipped",
     },
   ),
   hdfsUser: unsetKeySpec("rockpool.underfs.hdfs.user", STRING, {
     scope: "SERVER",
-    doc: "In whose name HDFS is asked; unset: the user of the process",
+    doc: "The user for requests to HDFS; unset: the user of the process",
   }),
   rockpoolCore: keySpec("rockpool.core", oneOf(["wasm", "js"]), "wasm", {
     scope: "SERVER",
@@ -166,7 +166,7 @@ export const CommonKeys = {
   }),
   rockpoolLogFormat: keySpec("rockpool.log.format", oneOf(["text", "json"]), "text", {
     scope: "SERVER",
-    doc: "How a log line looks",
+    doc: "Format of log lines",
   }),
   rockpoolLogLevel: keySpec(
     "rockpool.log.level",

@@ -20,23 +20,26 @@ import { UserKeys } from "./user_keys.ts";
 import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
 import { ZooKeeperKeys } from "./zookeeper_keys.ts";
 
-export const ALL_KEYS: readonly KeySpec<unknown>[] = [
-  ...Object.values(CommonKeys),
-  ...Object.values(MasterKeys),
-  ...Object.values(WorkerKeys),
-  ...TIER_KEYS.flatMap((tier) => Object.values(tier)),
-  ...Object.values(UserKeys),
-  ...Object.values(UfsKeys),
-  ...Object.values(ObjectStoreKeys),
-  ...Object.values(EdgeKeys),
-  ...Object.values(RestKeys),
-  ...Object.values(S3Keys),
-  ...Object.values(MountKeys),
-  ...Object.values(CsiKeys),
-  ...Object.values(SecurityKeys),
-  ...Object.values(LdapKeys),
-  ...Object.values(ZooKeeperKeys),
-];
+/** By the titles of their sections in the manual. */
+export const KEY_TABLES: Readonly<Record<string, readonly KeySpec<unknown>[]>> = {
+  "All processes": Object.values(CommonKeys),
+  Masters: Object.values(MasterKeys),
+  Workers: Object.values(WorkerKeys),
+  "Storage tiers": TIER_KEYS.flatMap((tier) => Object.values(tier)),
+  Clients: Object.values(UserKeys),
+  "S3 and HDFS as under stores": Object.values(UfsKeys),
+  "Other under stores": Object.values(ObjectStoreKeys),
+  "Edge clients": Object.values(EdgeKeys),
+  "REST and Python": Object.values(RestKeys),
+  "S3 API": Object.values(S3Keys),
+  "FUSE mounts": Object.values(MountKeys),
+  "CSI driver": Object.values(CsiKeys),
+  "TLS and logins": Object.values(SecurityKeys),
+  LDAP: Object.values(LdapKeys),
+  ZooKeeper: Object.values(ZooKeeperKeys),
+};
+
+export const ALL_KEYS: readonly KeySpec<unknown>[] = Object.values(KEY_TABLES).flat();
 
 const BY_NAME = new Map<string, KeySpec<unknown>>();
 for (const spec of ALL_KEYS) for (const alias of spec.aliases) BY_NAME.set(alias, spec);

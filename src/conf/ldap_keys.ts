@@ -44,7 +44,7 @@ export const LdapKeys = {
   }),
   bindPasswordPath: unsetKeySpec("rockpool.security.ldap.bind.password.path", LOCATION, {
     scope: "SERVER",
-    doc: "The file with the password of that account; read again for each login",
+    doc: "The file with the password of the bind account; read again for each login",
   }),
   userBase: unsetKeySpec("rockpool.security.ldap.user.base", STRING, {
     scope: "SERVER",
@@ -56,7 +56,7 @@ export const LdapKeys = {
   }),
   userFilter: unsetKeySpec("rockpool.security.ldap.user.filter", FILTER, {
     scope: "SERVER",
-    doc: "What else must hold for users who may log in",
+    doc: "An LDAP filter that users must match to log in",
   }),
   groupBase: unsetKeySpec("rockpool.security.ldap.group.base", STRING, {
     scope: "SERVER",

@@ -78,12 +78,12 @@ export const MasterKeys = {
     `\${alluxio.work.dir}/journal`,
     {
       scope: "MASTER",
-      doc: "Where the journal lies",
+      doc: "The journal's local folder, or its URI on a shared store",
     },
   ),
   journalTailerSleep: keySpec("alluxio.master.journal.tailer.sleep.time", DURATION, "250ms", {
     scope: "MASTER",
-    doc: "How often a standby looks for news in a journal on a shared store",
+    doc: "How often a standby polls a journal on a shared store",
     aliases: ["alluxio.master.journal.tailer.sleep.time.ms"],
   }),
   strictReads: keySpec("rockpool.master.journal.strict.reads", BOOLEAN, "false", {
@@ -109,7 +109,7 @@ export const MasterKeys = {
   }),
   electionTimeoutMax: keySpec(`${JOURNAL}.election.timeout.max`, POSITIVE_DURATION, "5s", {
     scope: "MASTER",
-    doc: "It is replaced after this long, whatever pauses were seen; unset: 5s, or twice the shortest",
+    doc: "A silent leader is replaced after this long, whatever pauses were seen; unset: 5s, or twice the minimum",
   }),
   heartbeatInterval: unsetKeySpec(`${JOURNAL}.heartbeat.interval`, POSITIVE_DURATION, {
     scope: "MASTER",
@@ -130,19 +130,22 @@ export const MasterKeys = {
   }),
   exitOnDemotion: keySpec("alluxio.master.journal.exit.on.demotion", BOOLEAN, "false", {
     scope: "MASTER",
-    doc: "A leader that loses its office ends, in order, instead of becoming a standby",
+    doc: "A deposed leader shuts down instead of becoming a standby",
   }),
   journalSpaceInterval: keySpec(
     "alluxio.master.journal.space.monitor.interval",
     POSITIVE_DURATION,
     "10min",
-    { scope: "MASTER", doc: "Pace at which the room on the journal's disk is looked at" },
+    { scope: "MASTER", doc: "How often the free space of the journal's disk is checked" },
   ),
   journalSpaceThreshold: keySpec(
     "alluxio.master.journal.space.monitor.percent.free.threshold",
     integer({ min: 0, max: 100 }),
     "10",
-    { scope: "MASTER", doc: "Per cent of free room on the journal's disk below which it is said" },
+    {
+      scope: "MASTER",
+      doc: "Percentage of free space on the journal's disk below which the master warns",
+    },
   ),
   backupDirectory: keySpec("alluxio.master.backup.directory", LOCATION, "/alluxio_backups", {
     scope: "MASTER",
@@ -154,13 +157,13 @@ export const MasterKeys = {
   }),
   dailyBackupTime: keySpec("alluxio.master.daily.backup.time", TIME_OF_DAY, "05:00", {
     scope: "MASTER",
-    doc: "When it does so, in UTC",
+    doc: "Time of the daily backup, in UTC",
   }),
   dailyBackupsRetained: keySpec(
     "alluxio.master.daily.backup.files.retained",
     integer({ min: 1, max: 10_000 }),
     "3",
-    { scope: "MASTER", doc: "How many backups of that directory are kept" },
+    { scope: "MASTER", doc: "How many backups the daily backup keeps in its directory" },
   ),
   auditLogEnabled: keySpec("alluxio.master.audit.logging.enabled", BOOLEAN, "false", {
     scope: "MASTER",
@@ -174,7 +177,7 @@ export const MasterKeys = {
   ),
   zookeeperEnabled: keySpec("alluxio.zookeeper.enabled", BOOLEAN, "false", {
     scope: "ALL",
-    doc: "Elect by ZooKeeper",
+    doc: "Elect the leader through ZooKeeper",
     aliases: ["alluxio.usezookeeper"],
   }),
   rootUfs: keySpec(
@@ -205,7 +208,7 @@ export const MasterKeys = {
     `\${alluxio.work.dir}/metastore`,
     {
       scope: "MASTER",
-      doc: "Where the metadata lies: rebuilt from the journal when it is lost",
+      doc: "The folder of the metadata, which is rebuilt from the journal if it is lost",
       aliases: ["alluxio.master.metastore.dir.inode"],
     },
   ),
@@ -213,7 +216,7 @@ export const MasterKeys = {
     "alluxio.master.persistence.scheduler.interval",
     POSITIVE_DURATION,
     "1s",
-    { scope: "MASTER", doc: "Pace at which files wait to be sent to the under store" },
+    { scope: "MASTER", doc: "How often the leader schedules the persistence of queued files" },
   ),
   persistenceBlacklist: keySpec(
     "alluxio.master.persistence.blacklist",
@@ -248,14 +251,14 @@ export const MasterKeys = {
     "1min",
     {
       scope: "MASTER",
-      doc: "Pace at which files that ask for a number of copies are gone through",
+      doc: "How often the replica counts of files are checked",
     },
   ),
   standbyHeartbeatInterval: keySpec(
     "alluxio.master.standby.heartbeat.interval",
     POSITIVE_DURATION,
     "5sec",
-    { scope: "MASTER", doc: "Pace at which standbys report their configuration to the leader" },
+    { scope: "MASTER", doc: "How often standbys report their configuration to the leader" },
   ),
   standbyTimeout: keySpec("alluxio.master.heartbeat.timeout", POSITIVE_DURATION, "10min", {
     scope: "MASTER",
@@ -289,7 +292,7 @@ export const MasterKeys = {
     "10sec",
     {
       scope: "SERVER",
-      doc: "Pace of the search for lost workers",
+      doc: "How often the masters check for lost workers",
       aliases: ["alluxio.master.worker.heartbeat.interval"],
     },
   ),
@@ -316,7 +319,7 @@ export const MasterKeys = {
     "alluxio.master.network.max.inbound.message.size",
     DATASIZE,
     "100MB",
-    { scope: "MASTER", doc: "Largest message that a master takes" },
+    { scope: "MASTER", doc: "Largest RPC message that a master accepts" },
   ),
   shutdownGrace: keySpec("rockpool.shutdown.grace", DURATION, "3s", {
     scope: "SERVER",

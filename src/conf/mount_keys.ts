@@ -56,7 +56,7 @@ export const MountKeys = {
   }),
   spoolSize: keySpec("rockpool.mount.spool.size", DATASIZE, "10GB", {
     scope: "CLIENT",
-    doc: "How much these files may take together",
+    doc: "Size limit of the spool folder",
   }),
 } as const;
 

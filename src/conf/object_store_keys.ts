@@ -74,7 +74,7 @@ export const ObjectStoreKeys = {
   }),
   ossSocketTimeout: keySpec(`${OSS}.socket.timeout`, POSITIVE_DURATION, "50sec", {
     scope: "SERVER",
-    doc: "A connection to OSS on which nothing comes for so long is given up",
+    doc: "Idle timeout of requests to OSS",
   }),
   cosAccessKey: unsetKeySpec("fs.cos.access.key", STRING, {
     scope: "SERVER",
@@ -98,7 +98,7 @@ export const ObjectStoreKeys = {
   }),
   cosSocketTimeout: keySpec("fs.cos.socket.timeout", POSITIVE_DURATION, "50sec", {
     scope: "SERVER",
-    doc: "A connection to COS on which nothing comes for so long is given up",
+    doc: "Idle timeout of requests to COS",
   }),
   cosEndpoint: unsetKeySpec("rockpool.underfs.cos.endpoint", STRING, {
     scope: "SERVER",
@@ -146,7 +146,7 @@ export const ObjectStoreKeys = {
   }),
   webTimeout: keySpec("alluxio.underfs.web.connnection.timeout", POSITIVE_DURATION, "60s", {
     scope: "SERVER",
-    doc: "A connection to a web server on which nothing comes for so long is given up",
+    doc: "Idle timeout of requests to a web server",
   }),
   webTitles: keySpec("alluxio.underfs.web.titles", LIST, "Index of,Directory listing for", {
     scope: "SERVER",

@@ -4,14 +4,15 @@ import { test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
 import { ACCEPTED_NAMES } from "./accepted_names.ts";
 import { createConfiguration } from "./configuration.ts";
-import { ALL_KEYS, defaultTextOf, isKnownName, keyOf } from "./keys.ts";
+import { isKnownName } from "./keys.ts";
 import { isMountReadOnly } from "./mount_keys.ts";
 import {
   namesWithoutEffect,
   refusals,
   requireSafe,
   standingOf,
-  standingText,
+  UNTYPED_PROPERTIES,
+  whyIgnored,
   withoutEffectLines,
 } from "./property_support.ts";
 
@@ -24,39 +25,17 @@ function site(properties: Readonly<Record<string, string>>) {
   return createConfiguration([{ source: "SITE_PROPERTY", assignments }]);
 }
 
-type Row = { readonly name: string; readonly default: string; readonly standing: string };
-
-/** The rows of docs/reference/properties.md. */
-function documented(): readonly Row[] {
-  return readFileSync("docs/reference/properties.md", "utf8")
-    .split("\n")
-    .map((line) => /^\| `([^`]+)` \| (?:`([^`]*)`|–) \| (.*) \|$/.exec(line))
-    .flatMap((match) =>
-      match === null
-        ? []
-        : [{ name: match[1] ?? "", default: match[2] ?? "", standing: match[3] ?? "" }],
-    );
-}
-
-/** A name that a template stands for. */
-const concrete = (name: string) => name.replace(/<(\w+)>/g, "$1");
-
-test("every property of the table has the standing and the default that docs/reference/properties.md says", () => {
-  const rows = documented();
-  assert.ok(rows.length > 240, `${rows.length} rows`);
-  for (const { name, default: shown, standing } of rows) {
-    assert.ok(isKnownName(concrete(name)), `${name} is known`);
-    assert.equal(standing, standingText(concrete(name)), name);
-    assert.equal(shown, (defaultTextOf(concrete(name)) ?? "").replaceAll("|", "\\|"), name);
+test("the untyped properties of the manual are honoured", () => {
+  for (const { key } of UNTYPED_PROPERTIES) {
+    const name = key.replace("<property>", "s3a.secretKey").replace(/<(\w+)>/g, "$1");
+    assert.ok(isKnownName(name), name);
+    assert.equal(standingOf(name).kind, "honoured", name);
   }
 });
 
-test("every key of the tables is documented, and every name of Alluxio's has a reason of its own", () => {
-  const names = new Set(documented().map(({ name }) => keyOf(name)?.key ?? name));
-  for (const { key } of ALL_KEYS)
-    assert.ok(names.has(key), `${key} is in docs/reference/properties.md`);
+test("every name of Alluxio's that has no effect has a reason of its own", () => {
   for (const name of ACCEPTED_NAMES.keys())
-    assert.doesNotMatch(standingText(name), /nothing here reads it/, name);
+    assert.notEqual(whyIgnored(name), "nothing here reads it", name);
 });
 
 test("keys that are said to be honoured are read outside of the tables", async () => {

@@ -14,7 +14,6 @@ import type { KeySpec } from "./key_spec.ts";
 import { holdsSecret, isKnownName, keyOf, nearestName } from "./keys.ts";
 import { LdapKeys } from "./ldap_keys.ts";
 import { MasterKeys } from "./master_keys.ts";
-import { MountKeys } from "./mount_keys.ts";
 import { AZURE_SECRET } from "./object_store_keys.ts";
 import { S3Keys } from "./s3_keys.ts";
 import { SecurityKeys } from "./security_keys.ts";
@@ -67,6 +66,30 @@ const HONOURED_TEXTS: readonly RegExp[] = [
   /^alluxio\.master\.(zookeeper\.)?nameservices\.[^.]+$/,
   /^alluxio\.master\.(rpc|zookeeper)\.address\.[^.]+\.[^.]+$/,
 ];
+/** Descriptions of those names, and of the options of single stores. */
+export const UNTYPED_PROPERTIES: readonly { readonly key: string; readonly doc: string }[] =
+  Object.entries({
+    "alluxio.master.mount.table.root.option.<property>":
+      "A property of under stores, for the root's store alone",
+    "alluxio.master.journal.ufs.option.<property>":
+      "A property of under stores, for the store of a shared journal alone",
+    "alluxio.master.security.impersonation.<user>.users": "Whom this user may act for; * for all",
+    "alluxio.master.security.impersonation.<user>.groups":
+      "Groups whose members this user may act for; * for all",
+    "alluxio.master.nameservices.<name>": "Ids of the masters behind `alluxio://ebj@<name>/`",
+    "alluxio.master.rpc.address.<name>.<id>": "host:port of one of these masters",
+    "alluxio.master.zookeeper.nameservices.<name>":
+      "Ids of the ZooKeeper servers behind `alluxio://zk@<name>/`",
+    "alluxio.master.zookeeper.address.<name>.<id>": "host:port of one of these servers",
+    "alluxio.worker.container.hostname":
+      "The name of a worker's container, which clients dial instead of its host name",
+    "alluxio.worker.master.connect.retry.timeout":
+      "The default of alluxio.worker.block.heartbeat.timeout",
+    "fs.azure.account.key.<account>.blob.core.windows.net": "Key of an Azure storage account",
+    "fs.azure.sas.<container>.<account>.blob.core.windows.net":
+      "Shared access signature for an Azure container",
+  }).map(([key, doc]) => ({ key, doc }));
+
 const NOT_READ = "nothing here reads it";
 
 export function standingOf(name: string): Standing {
@@ -133,16 +156,6 @@ export const REFUSED_VALUES: ReadonlyMap<string, string> = new Map([
     "a store that is not among the [under stores](../guide/under_stores.md)",
   ],
 ]);
-
-/** Description of a property's standing, for the documentation. */
-export function standingText(name: string): string {
-  const standing = standingOf(name);
-  if (standing.kind === "withoutEffect") return `no effect: ${standing.why}`;
-  if (name === MountKeys.options.key) return "honoured: only `ro`; other options have no effect";
-  const text = standing.kind === "handed" ? "handed to clients" : "honoured";
-  const refused = REFUSED_VALUES.get(keyOf(name)?.key ?? name);
-  return refused === undefined ? text : `${text}; refused: ${refused}`;
-}
 
 type Refusal = {
   readonly spec: KeySpec<unknown>;

@@ -11,7 +11,7 @@ export const S3Keys = {
   }),
   s3BindHost: keySpec("rockpool.s3.bind.host", STRING, `\${alluxio.proxy.web.bind.host}`, {
     scope: "WORKER",
-    doc: "The address that this port listens on",
+    doc: "The address that the workers' S3 port listens on",
   }),
   proxyPort: keySpec("alluxio.proxy.web.port", PORT, "39999", {
     scope: "ALL",

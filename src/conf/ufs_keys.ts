@@ -64,7 +64,7 @@ export const UfsKeys = {
   }),
   s3ProxyPort: unsetKeySpec(`${S3}.proxy.port`, PORT, {
     scope: "SERVER",
-    doc: "Port of that proxy; unset: 80",
+    doc: "Port of the HTTP proxy; unset: 80",
   }),
   objectOwner: unsetKeySpec("rockpool.underfs.object.owner", STRING, {
     scope: "SERVER",
@@ -132,7 +132,7 @@ export const UfsKeys = {
   }),
   s3SocketTimeout: keySpec(`${S3}.socket.timeout`, POSITIVE_DURATION, "50sec", {
     scope: "SERVER",
-    doc: "A connection on which nothing comes for so long is given up",
+    doc: "Idle timeout of requests to S3",
   }),
 };
 

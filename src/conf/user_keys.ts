@@ -73,7 +73,7 @@ export const UserKeys = {
     "alluxio.user.file.create.ttl.action",
     oneOf(["FREE", "DELETE", "DELETE_ALLUXIO"]),
     "FREE",
-    { scope: "CLIENT", doc: "What happens to a file whose time is over" },
+    { scope: "CLIENT", doc: "What happens to a file when its TTL expires" },
   ),
   persistsOnRename: keySpec("alluxio.user.file.persist.on.rename", BOOLEAN, "false", {
     scope: "CLIENT",
@@ -101,7 +101,7 @@ export const UserKeys = {
   }),
   passiveCacheEnabled: keySpec("alluxio.user.file.passive.cache.enabled", BOOLEAN, "true", {
     scope: "CLIENT",
-    doc: "Copy blocks read from afar to the worker nearby",
+    doc: "Cache blocks that are read from remote workers on the local worker, too",
   }),
   includeOperationId: keySpec("alluxio.user.file.include.operation.id", BOOLEAN, "true", {
     scope: "CLIENT",
@@ -142,12 +142,12 @@ export const UserKeys = {
   }),
   rpcRetryBaseSleep: keySpec("alluxio.user.rpc.retry.base.sleep", POSITIVE_DURATION, "50ms", {
     scope: "CLIENT",
-    doc: "First pause between two tries",
+    doc: "Initial backoff between retries",
     aliases: ["alluxio.user.rpc.retry.base.sleep.ms"],
   }),
   rpcRetryMaxSleep: keySpec("alluxio.user.rpc.retry.max.sleep", POSITIVE_DURATION, "3sec", {
     scope: "CLIENT",
-    doc: "Longest pause between two tries",
+    doc: "Longest backoff between retries",
     aliases: ["alluxio.user.rpc.retry.max.sleep.ms"],
   }),
   masterPollingTimeout: keySpec("alluxio.user.master.polling.timeout", POSITIVE_DURATION, "30sec", {

@@ -12,7 +12,7 @@ type Rule = {
 };
 
 const J = "alluxio.master.embedded.journal";
-const RULES: readonly Rule[] = [
+export const REASONS_WITHOUT_EFFECT: readonly Rule[] = [
   // General properties of all processes
   {
     why: "commands print what went wrong and keep no logs",
@@ -108,11 +108,11 @@ const RULES: readonly Rule[] = [
     names: "alluxio.zookeeper.auth.enabled",
   },
   {
-    why: "of the journal's options those are read that this table honours for under stores",
+    why: "only the honoured properties of under stores are options of the journal",
     names: "alluxio.master.journal.ufs.option*",
   },
   {
-    why: "of the root's options those are read that this table honours for under stores",
+    why: "only the honoured properties of under stores are options of the root",
     names: "alluxio.master.mount.table.root.option*",
   },
   {
@@ -305,7 +305,7 @@ function patternOf(text: string): RegExp {
   return new RegExp(`^${escaped}$`);
 }
 
-const COMPILED = RULES.map(({ why, names }) => ({
+const COMPILED = REASONS_WITHOUT_EFFECT.map(({ why, names }) => ({
   why,
   patterns: names.trim().split(/\s+/).map(patternOf),
 }));

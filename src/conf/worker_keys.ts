@@ -69,7 +69,7 @@ export const WorkerKeys = {
   }),
   ramdiskSize: keySpec("alluxio.worker.ramdisk.size", DATASIZE, "1GB", {
     scope: "WORKER",
-    doc: "Quota of the first tier unless that is set itself",
+    doc: "The default quota of the first tier",
     aliases: ["alluxio.worker.memory.size"],
   }),
   dataFolder: keySpec("alluxio.worker.data.folder", STRING, "/alluxioworker/", {
@@ -122,11 +122,11 @@ export const WorkerKeys = {
   }),
   prefetchesFiles: keySpec("rockpool.worker.fetch.prefetch.files", BOOLEAN, "true", {
     scope: "WORKER",
-    doc: "Whether reading many small files of a directory on a mount has as many others fetched",
+    doc: "Prefetch other small files of a directory when a mount reads many of them",
   }),
   fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
     scope: "WORKER",
-    doc: "Whether a read of a part of a block has the rest fetched, as in Alluxio",
+    doc: "Fetch the whole block when a part of it is read, as Alluxio does",
   }),
   isRelayed: keySpec("rockpool.worker.fetch.relay.enabled", BOOLEAN, "true", {
     scope: "WORKER",
@@ -140,13 +140,13 @@ export const WorkerKeys = {
     "alluxio.worker.block.annotator.lrfu.step.factor",
     decimal({ min: 0, max: 1 }),
     "0.25",
-    { scope: "WORKER", doc: "Near 0 counts uses, near 1 comes close to LRU" },
+    { scope: "WORKER", doc: "For LRFU: near 0 it acts as LFU, near 1 as LRU" },
   ),
   lrfuAttenuation: keySpec(
     "alluxio.worker.block.annotator.lrfu.attenuation.factor",
     decimal({ min: 2, max: Infinity }),
     "2.0",
-    { scope: "WORKER", doc: "How fast old uses of a block lose weight" },
+    { scope: "WORKER", doc: "For LRFU: how fast old uses of a block lose weight" },
   ),
   isPromoted: keySpec("alluxio.worker.management.tier.promote.enabled", BOOLEAN, "true", {
     scope: "WORKER",
@@ -164,7 +164,7 @@ export const WorkerKeys = {
   }),
   heartbeatInterval: keySpec("alluxio.worker.block.heartbeat.interval", POSITIVE_DURATION, "1sec", {
     scope: "WORKER",
-    doc: "Pace of the reports to the masters",
+    doc: "Interval of a worker's heartbeats to the masters",
     aliases: ["alluxio.worker.block.heartbeat.interval.ms"],
   }),
   heartbeatTimeout: keySpec(
@@ -199,7 +199,7 @@ function tierKeys(level: number): TierKeys {
       defaultText: first("MEM"),
     },
     path: {
-      ...unsetKeySpec(`${prefix}.dirs.path`, LOCATIONS, { scope, doc: "Its directories" }),
+      ...unsetKeySpec(`${prefix}.dirs.path`, LOCATIONS, { scope, doc: "Directories of the tier" }),
       defaultText: first("/mnt/ramdisk"),
     },
     quota: {
@@ -212,7 +212,7 @@ function tierKeys(level: number): TierKeys {
     mediumType: {
       ...unsetKeySpec(`${prefix}.dirs.mediumtype`, LIST, {
         scope,
-        doc: "MEM, SSD or HDD for each",
+        doc: "MEM, SSD or HDD, for each directory",
       }),
       defaultText: first(`\${${prefix}.alias}`),
     },
@@ -222,7 +222,7 @@ function tierKeys(level: number): TierKeys {
     }),
     lowWatermark: keySpec(`${prefix}.watermark.low.ratio`, SHARE, "0.7", {
       scope,
-      doc: "They move until the tier is no fuller than this",
+      doc: "Blocks move down until the tier is no fuller than this",
     }),
   };
 }

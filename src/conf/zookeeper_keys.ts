@@ -31,15 +31,15 @@ export const ZooKeeperKeys = {
   }),
   electionPath: keySpec("alluxio.zookeeper.election.path", NODE_PATH, "/alluxio/election", {
     scope: "ALL",
-    doc: "The node below which masters stand for election",
+    doc: "The znode below which masters register for the election",
   }),
   leaderPath: keySpec("alluxio.zookeeper.leader.path", NODE_PATH, "/alluxio/leader", {
     scope: "ALL",
-    doc: "The node below which the leader's address stands",
+    doc: "The znode below which the leader publishes its address",
   }),
   sessionTimeout: keySpec("alluxio.zookeeper.session.timeout", POSITIVE_DURATION, "60s", {
     scope: "MASTER",
-    doc: "After this long without a word of the leader another one is chosen; the servers have bounds of their own",
+    doc: "Another leader is elected after this long without contact; ZooKeeper's servers limit the value",
   }),
   connectionTimeout: keySpec("alluxio.zookeeper.connection.timeout", POSITIVE_DURATION, "15s", {
     scope: "ALL",
@@ -51,7 +51,7 @@ export const ZooKeeperKeys = {
     "10",
     {
       scope: "ALL",
-      doc: "How often ZooKeeper is asked, a second apart, while no master stands there",
+      doc: "Attempts, a second apart, to find a master in ZooKeeper",
     },
   ),
 } as const;
