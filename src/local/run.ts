@@ -93,11 +93,11 @@ function firstSteps(cluster: LocalCluster, leader: LocalNode): string[] {
   const pid = runningIdentity(cluster, leader)?.pid ?? "PID";
   const hasStandby = cluster.nodes.filter(({ kind }) => kind === "master").length > 1;
   return [
-    "  bin/alluxio fs mkdir /books",
-    "  bin/alluxio fs copyFromLocal README.md /books/readme",
+    "  bin/rockpool fs mkdir /books",
+    "  bin/rockpool fs copyFromLocal README.md /books/readme",
     hasStandby
       ? `  kill -9 ${pid}    # the leader: see here how long it takes until the next one leads`
-      : "  bin/alluxio fs ls /books",
+      : "  bin/rockpool fs ls /books",
   ];
 }
 
