@@ -47,17 +47,15 @@ const spark = (route: string) =>
 
 function rollout(read: string): string {
   const row = resultOf("rollout").rows.find(([name]) => name === read);
-  return row === undefined ? ABSENT : `${tenths(row[1])} s, fetches ${tenths(row[2])} × the model`;
+  return row === undefined ? ABSENT : `${tenths(row[1])} s, fetches ${tenths(row[2])} × the file`;
 }
 
 function jobs(): string {
   const build = (part: Part) => resultOf(part).machine.release;
   const direct = rollout("cold model, no cache");
   return tableOf(
-    ["job", "Rockpool", "no cache", "release"],
+    ["whole job", "Rockpool", "the bucket alone", "release"],
     [
-      ["eight hosts read one model, cold", rollout("cold model, mount"), direct, build("rollout")],
-      ["… after `fs load`", rollout("loaded model, mount"), direct, ""],
       [
         "PyTorch: three epochs of 10,000 files, with checkpoints",
         ...training("whole job"),
@@ -65,6 +63,13 @@ function jobs(): string {
       ],
       ["… its first epoch", ...training("first epoch"), ""],
       ["Spark writes 100 Parquet files", spark("rockpool"), spark("magic"), build("spark")],
+      [
+        "eight hosts on 8 MB/s links read the same 64 MiB file, cold",
+        rollout("cold model, mount"),
+        direct,
+        build("rollout"),
+      ],
+      ["… after `fs load`", rollout("loaded model, mount"), direct, ""],
     ],
   );
 }
@@ -86,16 +91,32 @@ function slowestWait(fault: Fault): string {
   const cells = resultOf("failover").cells.filter(
     (cell) => cell.fault === fault && ["TypeScript", "mount", "S3"].includes(cell.client),
   );
-  return tenths(Math.max(...cells.map(waitOf)));
+  return `${tenths(Math.max(...cells.map(waitOf)))} s`;
 }
 
+const failover = () =>
+  tableOf(
+    ["", "leader killed", "leader frozen"],
+    [["mount, S3 API and library", slowestWait("leader-killed"), slowestWait("leader-frozen")]],
+  );
+
+/** The median CPU time for a GB, with WebAssembly and with JavaScript. */
+const coreCosts = (way: string) =>
+  resultOf("core").results.map(
+    ({ cpuMsPerGB }) =>
+      `${figure(cpuMsPerGB[way]?.median ?? assert.fail(`The result lacks "${way}"`))} ms`,
+  );
+
 function headlines(): string {
+  const release = (part: Part) => `Release ${resultOf(part).machine.release}.`;
   const seconds = coldReads("large").map((cold) => `${tenths(cold.seconds)} s`);
   const fetched = coldReads("footers").map((cold) => `${tenths(cold.fetchedPerRead)} ×`);
-  return `- **Beside Alluxio 2.9.4**, its own client reads a cold file of 512 MiB in ${seconds.join(" instead of ")},
-  and partial reads fetch ${fetched.join(" their bytes instead of ")}. Release ${resultOf("alluxio").machine.release}.
-- **Failover:** mount, S3 API and library wait ${slowestWait("leader-killed")} s after \`kill -9\` of the leader, and
-  ${slowestWait("leader-frozen")} s when it goes silent. Release ${resultOf("failover").machine.release}.`;
+  return `- **Failover of the other clients:** mount, S3 API and library wait ${slowestWait("leader-killed")} after \`kill -9\` of the
+  leader, and ${slowestWait("leader-frozen")} when it goes silent. ${release("failover")}
+- **Cold reads beside Alluxio:** its own client reads 512 MiB in ${seconds.join(" instead of ")},
+  and partial reads fetch ${fetched.join(" their bytes instead of ")}. ${release("alluxio")}
+- **WebAssembly beside JavaScript:** a worker serves a GB with ${coreCosts("read, worker").join(" of CPU instead of ")},
+  and stores one with ${coreCosts("write, worker").join(" instead of ")}. ${release("core")}`;
 }
 
 function conditions(): string {
@@ -122,7 +143,11 @@ function alluxio(): string {
     name,
     ...coldReads(work).map(costText),
   ]);
-  return tableOf(["nothing is cached", "Rockpool", "Alluxio 2.9.4"], rows);
+  const fetched = coldReads("footers").map((cold) => tenths(cold.fetchedPerRead));
+  return tableOf(
+    ["nothing is cached", "Rockpool", "Alluxio 2.9.4"],
+    rows.toSpliced(2, 0, ["… bytes fetched ÷ read", ...fetched]),
+  );
 }
 
 function core(): string {
@@ -145,6 +170,7 @@ const BLOCKS: Readonly<Record<string, () => string>> = {
   jobs,
   headlines,
   conditions,
+  failover,
   alluxio,
   core,
   training: () =>
