@@ -8,14 +8,15 @@ import { filesOf } from "./suites.mjs";
 const LOGS = ".ci-output/logs";
 /** A suite that has not ended by then hangs. `timeout` ends its whole process group. */
 const TIMEOUT = ["--kill-after=10", "40m"];
-/** Where `.ci/run` installs the recommended Node. */
-const NODE_24 = resolve(process.env.ROCKPOOL_CACHE ?? ".cache", "node24/bin");
+
+/** Where `.ci/run` installs that version of Node. */
+const folderOfNode = (major) => resolve(process.env.ROCKPOOL_CACHE ?? ".cache", `node${major}/bin`);
 
 const commandOf = (suite) =>
   suite.command?.split(" ") ?? ["node", "scripts/process_tests.mjs", ...filesOf(suite)];
 
-function environmentOf({ env, isOnNode24 }) {
-  const PATH = isOnNode24 ? NODE_24 + delimiter + process.env.PATH : process.env.PATH;
+function environmentOf({ env, node }) {
+  const PATH = node ? folderOfNode(node) + delimiter + process.env.PATH : process.env.PATH;
   return { ...process.env, ...env, PATH };
 }
 

@@ -6,7 +6,7 @@
  *     command      runs instead of the files
  *     watches      prefixes of the paths that it tests in particular, besides its files
  *     env          further variables
- *     isOnNode24   it runs on the recommended Node, with all processes that it starts
+ *     node         the major version of Node on which it runs, with all processes that it starts
  *     isAlone      no other suite runs beside it
  */
 import { testsBelow } from "../test_files.mjs";
@@ -34,7 +34,7 @@ export const CORE = [
     name: "system-simulator",
     seconds: 540,
     command: "node scripts/sim_system.mjs",
-    isOnNode24: true,
+    node: 24,
   },
   { name: "processes", seconds: 770, files: ["test/process/"] },
   { name: "mounts", seconds: 330, files: below("test/process", "mount lost_mount") },
@@ -56,7 +56,7 @@ export const CORE = [
   {
     name: "node-24",
     seconds: 60,
-    isOnNode24: true,
+    node: 24,
     command:
       "node scripts/unit.mjs src/h2 src/tls src/kernels src/journal/codec src/worker/readers",
   },
@@ -82,6 +82,13 @@ export const ROTATION = [
     files: ["test/process/package", "test/long/git_url"],
     watches: PACKAGE,
   },
+  ...[22, 26].map((node) => ({
+    name: `node-${node}`,
+    seconds: 150,
+    node,
+    command: "scripts/ci/fresh_build.sh",
+    watches: PACKAGE,
+  })),
   {
     name: "containers",
     seconds: 300,
@@ -229,14 +236,14 @@ export const ROTATION = [
     name: "fuzzers",
     seconds: 120,
     command: "node scripts/fuzz.mjs --executions 400000",
-    isOnNode24: true,
+    node: 24,
     watches: [...below("src", "journal/ master/model/ h2/ proto/ edge/"), "test/fuzz/"],
   },
   {
     name: "raft-simulator",
     seconds: 150,
     command: "node scripts/sim.mjs --seeds 80",
-    isOnNode24: true,
+    node: 24,
     watches: JOURNAL,
   },
   {
@@ -249,7 +256,7 @@ export const ROTATION = [
     name: "chaos",
     seconds: 150,
     command: "node scripts/chaos.mjs --minutes 1",
-    isOnNode24: true,
+    node: 24,
     watches: [...JOURNAL, "test/chaos/"],
   },
   {
