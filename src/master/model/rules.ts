@@ -12,6 +12,7 @@
  * | 12 | commands of kinds 56 and up may be in the log, and inodes may have optional fields; a command that changes an under store is held until the store has done so |
  * | 13 | commands of kinds 64 to 66 may be in the log |
  * | 14 | commands of kinds 67 to 69 may be in the log; the uploads of a file that keeps changing are spaced by its length; a sync keeps a bucket's directory that the cluster has emptied |
+ * | 15 | new content drops the S3 headers, metadata and tags that describe the old bytes |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
@@ -28,7 +29,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
 
 /** The newest rules that this build knows. */
-export const RULES = 14;
+export const RULES = 15;
 
 /** Whether commands are applied only after their under store has changed. */
 export const reserves = (view: { rules(): number }): boolean => view.rules() >= 12;
