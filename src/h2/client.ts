@@ -4,7 +4,8 @@
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { dial } from "../tls/dial.ts";
+import { openSocket } from "../tls/dial.ts";
+import { Dial } from "../world/dialer.ts";
 import type { Http2Connection } from "./connection.ts";
 import { WINDOW_BYTES_DEFAULT } from "./settings.ts";
 import { Http2Socket, SocketBuffers, type SocketOptions } from "./socket.ts";
@@ -30,7 +31,6 @@ const FRAME_BYTES_MAX = 128 * 1024;
 const FIELDS_BYTES_MAX = 64 * 1024;
 const CONNECTION_WINDOW_BYTES_MIN = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES_MAX = 32 * 1024 * 1024;
-const TIMEOUT_PARTS = 4;
 /** For limits that only servers need. */
 const NEVER_MS = Number.POSITIVE_INFINITY;
 
@@ -116,25 +116,21 @@ export class Http2Client {
   }
 }
 
-/** The server did not answer in time. */
-export class ConnectTimeout extends Error {
-  override readonly name = "ConnectTimeout";
-}
-
 /**
  * Resolves when the server has sent its settings.
- * @throws ConnectTimeout, or the system's error
+ * @throws DialTimeout, or the system's error
  */
 export function connectHttp2(options: ClientOptions): Promise<Http2Client> {
   const { host, port, tls, timeoutMs } = options;
   return new Promise((resolve, reject) => {
-    const socket = dial({ host, port, noDelay: true }, tls, ALPN);
+    const dial = new Dial({ host, port, timeoutMs }, (error) => fail(error));
+    const socket = openSocket({ ...dial.options, noDelay: true }, tls, ALPN);
     let client: Http2Client | null = null;
     let isDone = false;
     const fail = (error: Error) => {
       if (isDone) return;
       isDone = true;
-      clearTimeout(timer);
+      dial.fail(error);
       reject(error);
       if (client === null) socket.destroy();
       else client.destroy();
@@ -142,17 +138,9 @@ export function connectHttp2(options: ClientOptions): Promise<Http2Client> {
     const succeed = () => {
       if (isDone || client === null) return;
       isDone = true;
-      clearTimeout(timer);
+      dial.succeed();
       resolve(client);
     };
-    // When this process stands still, the answer may wait in the socket. So the time is in parts.
-    let partsLeft = TIMEOUT_PARTS;
-    const pass = () => {
-      partsLeft -= 1;
-      if (partsLeft > 0) timer = setTimeout(pass, timeoutMs / TIMEOUT_PARTS);
-      else fail(new ConnectTimeout(`${host}:${port} said nothing within ${timeoutMs} ms`));
-    };
-    let timer = setTimeout(pass, timeoutMs / TIMEOUT_PARTS);
     socket.on("error", fail);
     socket.on("close", () => {
       // The socket's handle has moved to `client`.

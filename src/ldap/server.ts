@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { connect, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { Client } from "ldapts";
+import { dialSocket } from "../world/dialer.ts";
 
 /** Time for all that is asked on one connection. */
 const TIMEOUT_MS = 4000;
@@ -39,14 +40,16 @@ export async function withServer<T>(
   const { Client } = await import("ldapts");
   const { protocol, hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, "");
-  const place = { host, port: Number(port || PORTS[protocol]) };
+  const target = { host, port: Number(port || PORTS[protocol]), timeoutMs: TIMEOUT_MS };
   const trust: ConnectionOptions = {
     host,
     ...(isIP(host) === 0 ? { servername: host } : {}),
     ...(caPath === null ? {} : { ca: readFileSync(caPath) }),
   };
   const isSecure = protocol === "ldaps:";
-  const socket = isSecure ? connectTls({ ...place, ...trust }) : connect(place);
+  const socket = dialSocket(target, (place) =>
+    isSecure ? connectTls({ ...place, ...trust }) : connect(place),
+  );
   let isTaken = false;
   const client = new Client({
     url: `ldap://${hostname}`, // the connection below is the one to use

@@ -13,7 +13,7 @@
 import { randomUUID } from "node:crypto";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { LOGIN_STALE_MS } from "../common/limits.ts";
-import { ConnectTimeout, connectHttp2, type Http2Client } from "../h2/client.ts";
+import { connectHttp2, type Http2Client } from "../h2/client.ts";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
@@ -47,7 +47,7 @@ export type ChannelOptions = {
   readonly host: string;
   readonly port: number;
   readonly auth: Credentials;
-  /** Time limit for connecting, after which calls fail with UNAVAILABLE; default: 1 s. */
+  /** Timeout of a first dial, after which calls fail with UNAVAILABLE; default: 1 s. */
   readonly connectTimeoutMs?: number;
   /** Pings that detect a server which has stopped answering; default: none. */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
@@ -466,8 +466,8 @@ function loginFailure(failure: RockpoolError | null, address: string): RockpoolE
 
 /** Why a connection could not be made, for people. */
 function reasonOf(error: unknown): string {
-  if (error instanceof ConnectTimeout) return "it does not answer";
   const code = codeOf(error);
+  if (code === "ETIMEDOUT") return "it does not answer";
   const text = messageOf(error);
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
     return "it speaks without TLS, and alluxio.network.tls.enabled is true here";

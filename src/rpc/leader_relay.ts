@@ -7,10 +7,11 @@
  * @module
  */
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { parseHostPort } from "../conf/key_spec.ts";
 import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
+import { dial } from "../tls/dial.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
 import { pause } from "./pause.ts";
 
@@ -94,7 +95,7 @@ export class LeaderRelay {
       client.destroy();
       return;
     }
-    const master = connect({ ...leader, noDelay: true });
+    const master = dial({ ...leader, noDelay: true }, undefined);
     this.#clients.add(client);
     master.on("error", () => client.destroy());
     client.on("close", () => {

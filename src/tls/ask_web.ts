@@ -2,9 +2,8 @@
  * Asks the web port of a daemon, with or without TLS.
  * @module
  */
-import { request as requestPlain } from "node:http";
-import { request as requestTls } from "node:https";
-import { tlsOptions } from "./dial.ts";
+import { request as send } from "node:http";
+import { dial } from "./dial.ts";
 
 /** How a program gets into a web port. */
 export type WebAccess = {
@@ -31,18 +30,15 @@ export type WebAnswer = { readonly status: number; readonly text: string };
 export function askWeb(question: WebQuestion): Promise<WebAnswer> {
   const { host, port, path, body, timeoutMs, bytesMax, tls, token } = question;
   return new Promise((resolve, reject) => {
-    const options = {
-      ...{ host: host.replace(/^\[|\]$/g, ""), port, path, agent: false },
+    const address = { host: host.replace(/^\[|\]$/g, ""), port };
+    const request = send({
+      ...{ ...address, path, createConnection: () => dial(address, tls) },
       method: body === undefined ? "GET" : "POST",
       headers: {
         ...(body === undefined ? {} : { "content-type": "application/json" }),
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
       },
-    };
-    const request =
-      tls === undefined
-        ? requestPlain(options)
-        : requestTls({ ...options, ...tlsOptions(tls, options.host) });
+    });
     const timer = setTimeout(
       () => request.destroy(new Error(`no answer in ${timeoutMs} ms`)),
       timeoutMs,

@@ -4,6 +4,7 @@
  */
 import { connect, isIP, Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { type ConnectOptions, DIAL_TIMEOUT_MS_DEFAULT, dialSocket } from "../world/dialer.ts";
 import { certificatesIn } from "./certificates.ts";
 
 /** The part of the options that names the server. A server name for TLS is never an address. */
@@ -15,14 +16,24 @@ export function tlsOptions(folder: string, host: string) {
   };
 }
 
+/** Connects with the default timeout. See `openSocket`. */
+export function dial(
+  options: TcpNetConnectOpts & { readonly host: string },
+  folder: string | undefined,
+): Socket {
+  const target = { host: options.host, port: options.port, timeoutMs: DIAL_TIMEOUT_MS_DEFAULT };
+  return dialSocket(target, (dialed) => openSocket({ ...options, ...dialed }, folder));
+}
+
 /**
+ * @param options include those of a `Dial`
  * @param folder folder of the certificates; undefined: the connection is not encrypted. What is
  * written before the handshake has ended waits for it
  * @param protocols names for ALPN; left out: none is asked for
  * @returns a socket that emits every failure, also when the certificates cannot be read
  */
-export function dial(
-  options: TcpNetConnectOpts & { readonly host: string },
+export function openSocket(
+  options: TcpNetConnectOpts & ConnectOptions,
   folder: string | undefined,
   protocols?: readonly string[],
 ): Socket {

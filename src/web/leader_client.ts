@@ -4,6 +4,7 @@
  */
 import { get } from "node:http";
 import { formatHostPort, type HostPort } from "../conf/key_spec.ts";
+import { dial } from "../tls/dial.ts";
 import type { Leader } from "./api_types.ts";
 
 const REPLY_BYTES_MAX = 4096;
@@ -23,7 +24,8 @@ function parseLeader(text: string): Leader | null {
 /** Null when the master does not answer in time, or knows no leader. */
 function ask({ host, port }: HostPort, timeoutMs: number): Promise<Leader | null> {
   return new Promise((resolve) => {
-    const request = get({ host, port, path: "/leader", agent: false }, (response) => {
+    const createConnection = () => dial({ host, port }, undefined);
+    const request = get({ host, port, path: "/leader", createConnection }, (response) => {
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (chunk: string) => {

@@ -9,7 +9,8 @@
 import { connect, type Socket } from "node:net";
 import { DecodeError } from "../common/bytes.ts";
 import { messageOf } from "../common/errors.ts";
-import type { Timer, World } from "../world/ports.ts";
+import { Dial } from "../world/dialer.ts";
+import type { World } from "../world/ports.ts";
 import type { Server } from "./connect_string.ts";
 import { connectPacket, type Handshake, readConnect } from "./protocol.ts";
 
@@ -32,7 +33,7 @@ export type ConnectionOptions = {
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #socket: Socket;
-  readonly #openTimer: Timer;
+  readonly #dial: Dial;
   #chunks: Uint8Array[] = [];
   #bufferedBytes = 0;
   #isOpen = false;
@@ -44,14 +45,13 @@ export class Connection {
     this.#options = options;
     const { server, world, handshake, lastZxid, openWithinMs } = options;
     this.heardMs = world.clock.monotonicMs();
-    this.#socket = connect({ host: server.host, port: server.port, noDelay: true });
+    const target = { host: server.host, port: server.port, timeoutMs: openWithinMs };
+    this.#dial = new Dial(target, (error) => this.close(error.message));
+    this.#socket = connect({ ...this.#dial.options, noDelay: true });
     this.#socket.on("connect", () => this.#socket.write(connectPacket(handshake, lastZxid)));
     this.#socket.on("data", (chunk) => this.#take(chunk));
     this.#socket.on("error", (error) => this.close(messageOf(error)));
     this.#socket.on("close", () => this.close("the server closed the connection"));
-    this.#openTimer = world.timers.after(openWithinMs, () => {
-      if (!this.#isOpen) this.close(`no answer in ${openWithinMs} ms`);
-    });
   }
 
   /** host:port */
@@ -71,7 +71,7 @@ export class Connection {
   close(reason: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#openTimer.cancel();
+    this.#dial.fail(this.#socket.errored);
     this.#socket.destroy();
     this.#options.onClosed(reason);
   }
@@ -97,7 +97,7 @@ export class Connection {
   #opened(packet: Uint8Array): void {
     const answer = readConnect(packet);
     this.#isOpen = true;
-    this.#openTimer.cancel();
+    this.#dial.succeed();
     this.#options.onOpen(answer);
   }
 

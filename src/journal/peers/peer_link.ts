@@ -11,12 +11,13 @@
  *   no host is followed by one to the address from which the peer is connected.
  * @module
  */
-import { isIP, type LookupFunction, type Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { messageOf } from "../../common/errors.ts";
 import { InvariantError } from "../../common/invariant.ts";
 import { PEER_INFLIGHT_BYTES_MAX } from "../../common/limits.ts";
 import type { Message } from "../../raft/messages.ts";
-import { dial } from "../../tls/dial.ts";
+import { openSocket } from "../../tls/dial.ts";
+import { Dial } from "../../world/dialer.ts";
 import type { World } from "../../world/ports.ts";
 import type { Crc32c } from "../log/record.ts";
 import {
@@ -77,13 +78,6 @@ export function hostAndPort(address: string): { readonly host: string; readonly 
     host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
     port: Number(address.slice(colon + 1)),
   };
-}
-
-/** Replaces only the lookup, so that a certificate is still checked against the name. */
-function resolvingTo(address: string): LookupFunction {
-  const family = isIP(address);
-  return (_name, { all }, found) =>
-    process.nextTick(found, null, all ? [{ address, family }] : address, family);
 }
 
 export class PeerLink {
@@ -182,23 +176,23 @@ export class PeerLink {
   #dial(): void {
     if (this.#isClosed) return;
     const { world, crc32c, tls } = this.#options;
-    const lookup = this.#fallback === undefined ? {} : { lookup: resolvingTo(this.#fallback) };
-    const socket = dial({ host: this.#host, port: this.#port, noDelay: true, ...lookup }, tls);
+    const target = { host: this.#host, port: this.#port, address: this.#fallback };
+    const dial = new Dial({ ...target, timeoutMs: DIAL_TIMEOUT_MS }, (error) =>
+      socket.destroy(error),
+    );
+    const socket: Socket = openSocket({ ...dial.options, noDelay: true }, tls);
     this.#socket = socket;
     this.#sequence = 0;
     this.#heardMs = world.clock.monotonicMs();
     const reader = new FrameReader(crc32c, FRAME_BYTES_MAX);
     let reason: unknown = "closed by the peer";
-    const watchdog = world.timers.after(DIAL_TIMEOUT_MS, () => {
-      if (!this.#isReady && this.#socket === socket)
-        socket.destroy(new Error(`No answer within ${DIAL_TIMEOUT_MS} ms`));
-    });
     socket.on("connect", () =>
       this.#write(socket, { kind: "hello", hello: this.#options.hello() }),
     );
     socket.on("data", (chunk) => {
       try {
         for (const frame of reader.push(chunk)) this.#onFrame(socket, frame);
+        if (this.#isReady) dial.succeed();
       } catch (error) {
         if (error instanceof InvariantError) throw error;
         // An invalid frame ends the connection and nothing else.
@@ -209,7 +203,7 @@ export class PeerLink {
       reason = error;
     });
     socket.on("close", () => {
-      watchdog.cancel();
+      dial.fail(reason);
       if (this.#socket === socket) this.#onClose(reason);
     });
   }

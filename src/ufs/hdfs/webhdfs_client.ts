@@ -17,19 +17,14 @@
  */
 
 import { readFileSync } from "node:fs";
-import {
-  Agent,
-  type ClientRequest,
-  type IncomingMessage,
-  type RequestOptions,
-  request,
-} from "node:http";
-import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { type ClientRequest, type IncomingMessage, type RequestOptions, request } from "node:http";
+import { request as httpsRequest } from "node:https";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
 import { storeQuotaExceeded } from "../../common/quota_error.ts";
 import { systemCas } from "../../tls/system_cas.ts";
 import { pauseAfter } from "../attempts.ts";
+import { PlainAgent, SecureAgent } from "../http_agents.ts";
 import { StoreClock } from "../store_clock.ts";
 import { originOf } from "./hadoop_site.ts";
 import { limitChange, ROUTER_BEAN } from "./hdfs_late_calls.ts";
@@ -131,8 +126,8 @@ type Answer =
 export class WebHdfsClient {
   readonly clock = new StoreClock();
   readonly #options: WebHdfsOptions;
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: SOCKETS_MAX });
-  readonly #secureAgent = new HttpsAgent({ keepAlive: true, maxSockets: SOCKETS_MAX });
+  readonly #agent = new PlainAgent({ keepAlive: true, maxSockets: SOCKETS_MAX });
+  readonly #secureAgent = new SecureAgent({ keepAlive: true, maxSockets: SOCKETS_MAX });
   readonly #lost = new LostDataNodes(
     async () => (await this.bean("Hadoop:service=NameNode,name=NameNodeInfo"))["LiveNodes"],
   );

@@ -4,37 +4,11 @@
  * busy.
  * @module
  */
-import { Agent as HttpAgent } from "node:http";
-import { Agent as HttpsAgent } from "node:https";
-import { isIP, type OnReadOpts, Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import type { Agent as HttpAgent } from "node:http";
+import { isIP, type OnReadOpts } from "node:net";
 import type { SecureContext } from "node:tls";
+import { PlainAgent, SecureAgent } from "../http_agents.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
-
-const CONNECT_MAX_MS = 5000;
-
-function bounded<T extends Duplex | null | undefined>(stream: T): T {
-  if (!(stream instanceof Socket) || !stream.connecting) return stream;
-  const timer = setTimeout(() => {
-    const error = new Error(`no connection within ${CONNECT_MAX_MS} ms`);
-    stream.destroy(Object.assign(error, { code: "ETIMEDOUT" }));
-  }, CONNECT_MAX_MS);
-  const stop = () => clearTimeout(timer);
-  stream.once("connect", stop).once("close", stop);
-  return stream;
-}
-
-class PlainAgent extends HttpAgent {
-  override createConnection(...parameters: Parameters<HttpAgent["createConnection"]>) {
-    return bounded(super.createConnection(...parameters));
-  }
-}
-
-class SecureAgent extends HttpsAgent {
-  override createConnection(...parameters: Parameters<HttpsAgent["createConnection"]>) {
-    return bounded(super.createConnection(...parameters));
-  }
-}
 
 /** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
 export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
@@ -45,7 +19,7 @@ export function directConnector(agent: HttpAgent, host: string, port: number | u
       : { host, port: port ?? 80 };
   return (onread: OnReadOpts) => {
     const options = { ...place, noDelay: true, onread };
-    return agent.createConnection(options) as Socket; // both agents make one at once
+    return agent.createConnection(options);
   };
 }
 

@@ -45,6 +45,8 @@ export class Machine {
   readonly entropy: SimRandom;
   /** Random latencies. */
   timing: SimRandom;
+  /** The time that a name lookup takes. */
+  lookupMs = 0;
   #skippedMs = 0;
 
   constructor(seed: number) {

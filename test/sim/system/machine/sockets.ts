@@ -3,7 +3,7 @@
  * Raft's transport run on top unchanged.
  * @module
  */
-import dns from "node:dns/promises";
+import dns from "node:dns";
 import net from "node:net";
 import { Duplex } from "node:stream";
 import { machine, type Process } from "./machine.ts";
@@ -71,12 +71,25 @@ class Socket extends Duplex {
   }
 }
 
-function connect({ host, port }: { host: string; port: number }): Socket {
+/** A host's address is its name. */
+function lookup(address: string, _options: unknown, answer: (...result: unknown[]) => void): void {
+  machine().after(machine().lookupMs, "lookup", () => answer(null, [{ address, family: 4 }]));
+}
+
+function connect({ host = "", port, lookup: resolve = dns.lookup }: net.TcpNetConnectOpts): Socket {
   const client = new Socket(machine().current);
+  client.cork();
+  const resolved = () => client.destroyed || establish(client, host, port);
+  if (net.isIP(host) === 0) resolve(host, { all: true }, resolved);
+  else resolved();
+  return client;
+}
+
+function establish(client: Socket, host: string, port: number): void {
   const listener = listeners.get(`${host}:${port}`);
   if (listener === undefined) {
     machine().after(REFUSAL_MS, "refusal", () => client.destroy(systemError("ECONNREFUSED")));
-    return client;
+    return;
   }
   const accepted = new Socket(listener.process);
   const remotePort = 1024 + machine().entropy.below(64_000);
@@ -84,7 +97,7 @@ function connect({ host, port }: { host: string; port: number }): Socket {
   Object.assign(client, { peer: accepted, remoteAddress: host, remotePort: port });
   accepted.deliver(() => listener.server.emit("connection", accepted));
   client.deliver(() => client.emit("connect"));
-  return client;
+  client.uncork();
 }
 
 /** Resets all connections of a process. Bytes in flight are lost. */
@@ -126,7 +139,8 @@ const SERVER = {
 export function virtualizeSockets(): void {
   Object.assign(net, { connect, createConnection: connect });
   Object.assign(net.Server.prototype, SERVER);
-  Object.assign(dns, { lookup: async (address: string) => [{ address, family: 4 }] });
+  Object.assign(dns, { lookup });
+  Object.assign(dns.promises, { lookup: async (address: string) => [{ address, family: 4 }] });
   net.Socket.prototype.connect = () => {
     throw new Error("A simulated process has tried to open a real connection");
   };
