@@ -7,8 +7,11 @@ import { Dial, dialSocket } from "./dialer.ts";
 
 function resolveTo(t: TestContext, addresses: readonly string[], afterMs: number): void {
   const found = addresses.map((address) => ({ address, family: 4 }));
-  t.mock.method(dns, "lookup", (_host: string, _options: unknown, answer: () => void) =>
-    setTimeout(answer, afterMs, ...([null, found] as unknown as [])),
+  const { lookup } = dns;
+  t.mock.method(dns, "lookup", (host: string, ...rest: unknown[]) =>
+    host.endsWith(".invalid")
+      ? setTimeout(() => Reflect.apply(rest.at(-1) as () => void, null, [null, found]), afterMs)
+      : Reflect.apply(lookup, dns, [host, ...rest]),
   );
 }
 
