@@ -110,7 +110,7 @@ export const ROTATION = [
   },
   {
     name: "membership",
-    seconds: 200,
+    seconds: 220,
     files: below("test/process", "membership rolling."),
     watches: JOURNAL,
   },

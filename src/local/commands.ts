@@ -303,9 +303,6 @@ async function add(
   context.say(
     "The other masters read the new list when they are started the next time, one by one",
   );
-  context.say(
-    "Restart the workers now, one by one: until then they do not serve while this master leads",
-  );
   return 0;
 }
 

@@ -29,7 +29,7 @@ export class KnownMaster {
   readonly #options: KnownMasterOptions;
   #requiredClusterId: string | undefined;
   #term = 0;
-  #refreshing: Promise<unknown> | null = null;
+  #refreshing: Promise<GetRoleResponse | null | undefined> | null = null;
 
   constructor(options: KnownMasterOptions) {
     this.channel = options.channel;
@@ -48,13 +48,17 @@ export class KnownMaster {
     return this.#term;
   }
 
-  /** Asks for its role in the background, with one question at a time. */
-  refresh(): void {
+  /**
+   * Asks for its role, with one question at a time.
+   * @returns null from a master without this method; undefined without an answer
+   */
+  refresh(): Promise<GetRoleResponse | null | undefined> {
     this.#refreshing ??= this.#askRole(undefined)
       .catch(() => undefined) // a master that does not answer has no news
       .finally(() => {
         this.#refreshing = null;
       });
+    return this.#refreshing;
   }
 
   /** @throws RockpoolError unless this master leads */

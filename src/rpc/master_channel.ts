@@ -6,7 +6,8 @@
  *
  * While a call is overdue, the other masters are asked for their roles. The call moves as soon as
  * one of them serves in a newer term, and never because of its age alone. The same answers name all
- * masters, so one address is enough to begin with.
+ * masters, so one address is enough to begin with. One master is also asked from time to time, so
+ * that a client outlasts the replacement of all masters that it began with.
  * @module
  */
 import { setMaxListeners } from "node:events";
@@ -73,6 +74,8 @@ export type MasterCallOptions = CallOptions & {
 const KEEPALIVE = { timeMs: 2000, timeoutMs: 3000 };
 /** How often the masters' addresses are asked for while there is no leader. */
 const INQUIRE_EVERY_MS = 1000;
+/** How often a master is asked for the members. Replacing all masters takes longer. */
+const MEMBERS_EVERY_MS = 5000;
 
 export class MasterChannel {
   readonly #masters: KnownMaster[] = [];
@@ -89,6 +92,10 @@ export class MasterChannel {
   #isLed = false;
   readonly #turns = new Semaphore(MASTER_CALLS_MAX);
   readonly #closed = new AbortController();
+  /** Starts with the first answer. */
+  #membersTimer: NodeJS.Timeout | undefined;
+  /** The master that is asked for the members: the last one that has served. */
+  #informant = 0;
 
   constructor(options: MasterChannelOptions) {
     this.#retry = options.retry ?? DEFAULT_RETRY_POLICY;
@@ -103,7 +110,12 @@ export class MasterChannel {
       addresses: [],
       probe: (index, signal) => this.#masterAt(index).probe(signal),
     });
-    for (const address of options.addresses) this.#add(address);
+    this.addMasters(options.addresses);
+  }
+
+  /** Adds masters that are known to belong to the cluster. */
+  addMasters(addresses: readonly Address[]): void {
+    if (!this.#closed.signal.aborted) for (const address of addresses) this.#add(address);
   }
 
   /** "host:port" of the master that answered last; null before the first answer. */
@@ -213,6 +225,7 @@ export class MasterChannel {
   /** Cancels all running calls. May be called again. */
   close(): void {
     this.#closed.abort();
+    clearInterval(this.#membersTimer);
     this.#finder.close();
     for (const { channel } of this.#masters) channel.close();
   }
@@ -220,6 +233,15 @@ export class MasterChannel {
   #heard(index: number): void {
     this.#answeredLast = index;
     this.#isLed = true;
+    this.#informant = index;
+    if (this.#closed.signal.aborted) return;
+    this.#membersTimer ??= setInterval(() => void this.#askForMembers(), MEMBERS_EVERY_MS).unref();
+  }
+
+  async #askForMembers(): Promise<void> {
+    const role = await this.#masterAt(this.#informant).refresh();
+    if (role === null || role?.isServing === true) return;
+    for (const master of this.#masters) void master.refresh();
   }
 
   /**
@@ -242,7 +264,7 @@ export class MasterChannel {
 
   async #search(budgetMs: number, signal: AbortSignal | undefined): Promise<number> {
     // A single address needs no search, but its master may know others.
-    if (this.#masters.length === 1 && !this.#isLed) this.#masterAt(0).refresh();
+    if (this.#masters.length === 1 && !this.#isLed) void this.#masterAt(0).refresh();
     if (this.#inquire === null || this.#finder.leader !== null)
       return this.#finder.find(budgetMs, signal);
     // Known masters are asked at once, since the inquiry may take a while.
@@ -312,10 +334,12 @@ export class MasterChannel {
       clusterId,
       onRole: (role) => {
         this.#addNamed(master, role);
-        if (role.isServing === true) this.#leaveDeposed(index);
+        if (role.isServing !== true) return;
+        this.#informant = index;
+        this.#leaveDeposed(index);
       },
       onOverdue: () => {
-        for (const other of this.#masters) if (other !== master) other.refresh();
+        for (const other of this.#masters) if (other !== master) void other.refresh();
       },
     });
     this.#masters.push(master);
@@ -365,7 +389,7 @@ export class MasterChannel {
     // Errors that are worth a retry do not come from a working leader, so the leader is looked for
     // again.
     this.#finder.forget(index);
-    if (this.#masters.length === 1) this.#masterAt(0).refresh();
+    if (this.#masters.length === 1) void this.#masterAt(0).refresh();
     // The search for the leader has its own pauses. A further pause is needed only for a master
     // that claims to lead and keeps failing.
     if (this.#masters.length > 1 && retries.failures === 1) return;

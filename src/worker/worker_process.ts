@@ -111,8 +111,8 @@ export type WorkerOptions = {
   };
   readonly masters: readonly MasterAddress[];
   /**
-   * Finds the masters when `masters` are not known beforehand. Calls back with the whole list, and
-   * again when a master joins or leaves.
+   * Finds the masters, also when `masters` is empty. Calls back with the whole list, and again when
+   * a master joins or leaves.
    */
   readonly follow?: (onMasters: (masters: readonly MasterAddress[]) => void) => MasterFollower;
   /** Credentials with which the worker logs in to masters and other workers. */
@@ -498,7 +498,7 @@ async function open(
     store.missing.start();
     store.health.start();
   });
-  masters.listen(sync);
+  masters.listen(sync, leaderCalls);
   return {
     rpcPort,
     status: () => ({
@@ -591,26 +591,31 @@ class FollowedMasters {
   readonly #follower: MasterFollower | null;
   #known: readonly MasterAddress[] = [];
   #waiting: ((masters: readonly MasterAddress[]) => void)[] = [];
-  #sync: MasterSync | null = null;
+  #tell: (masters: readonly MasterAddress[]) => void = () => {};
+  readonly #isConfigured: boolean;
 
-  constructor({ follow }: WorkerOptions) {
+  constructor({ follow, masters }: WorkerOptions) {
+    this.#isConfigured = masters.length > 0;
     this.#follower = follow?.((masters) => this.#hear(masters)) ?? null;
   }
 
   /**
-   * Resolves to the known masters; waits for the first list. Undefined when there is no follower.
+   * Resolves to the known masters; waits for the first list. Undefined when some are configured.
    */
   get inquire(): MasterInquiry | undefined {
-    if (this.#follower === null) return undefined;
+    if (this.#follower === null || this.#isConfigured) return undefined;
     return () =>
       this.#known.length > 0
         ? Promise.resolve(this.#known)
         : new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  listen(sync: MasterSync): void {
-    this.#sync = sync;
-    sync.setMasters(this.#known);
+  listen(sync: MasterSync, leaderCalls: MasterChannel): void {
+    this.#tell = (masters) => {
+      sync.setMasters(masters);
+      leaderCalls.addMasters(masters);
+    };
+    this.#tell(this.#known);
   }
 
   async close(): Promise<void> {
@@ -621,7 +626,7 @@ class FollowedMasters {
     if (masters.length === 0) return;
     this.#known = masters;
     for (const resolve of this.#waiting.splice(0)) resolve(masters);
-    this.#sync?.setMasters(masters);
+    this.#tell(masters);
   }
 }
 

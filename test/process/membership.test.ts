@@ -5,7 +5,13 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { nodeConfDir } from "../../src/local/cluster_files.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
@@ -72,7 +78,6 @@ describe("one master becomes four, and three again", () => {
     const gap = await writer.gapDuring(cluster, async () => {
       const said = await run(cluster, "local", "add", "master", "--dir", cluster.dir);
       assert.match(said, /^master 2 runs \(pid \d+\)\nmaster 2 is a voter: 2 masters\n/);
-      assert.match(said, /Restart the workers now/);
       cluster.reload();
       await untilVoters(cluster, [1, 2]);
     });
@@ -215,4 +220,45 @@ describe("disks that are lost, and a leader that is removed", () => {
     assert.deepEqual(writer.failures, []);
     assert.deepEqual(await writer.missing(), []);
   });
+});
+
+test("all three masters are replaced under load, and nothing else is restarted", async (t) => {
+  const cluster = await LocalCluster.start({ masters: 3, workers: 1 });
+  const site = join(nodeConfDir(cluster.dir, cluster.node("worker", 1)), "alluxio-site.properties");
+  const firstSite = readFileSync(site);
+  const files = await FileSystem.connect({ masters: cluster.masters, writeType: "MUST_CACHE" });
+  t.after(async () => {
+    await files.close();
+    await cluster.stop();
+  });
+  const bytes = randomBytes(200_000);
+  let [count, isLoaded] = [0, true];
+  const load = (async () => {
+    for (; isLoaded; count++) {
+      await files.writeFile(`/${count}`, bytes);
+      assert.ok(bytes.equals(await files.readFile(`/${count >> 1}`)));
+      await delay(50);
+    }
+  })();
+  const replace = async () => {
+    for (const number of [1, 2, 3]) {
+      await cluster.addMaster();
+      await cluster.startProcess("master", number + 3);
+      await untilVoters(cluster, [number, number + 1, number + 2, number + 3]);
+      await run(cluster, "quorum", "elect", "--address", cluster.journalAddress(number + 3));
+      const before = count;
+      await cluster.until("the load goes on", () => count > before + 1);
+      await run(cluster, "journal", "quorum", "remove", "--address", cluster.journalAddress(number));
+      await untilEnded(cluster, number);
+    }
+  };
+  const replaced = replace().finally(() => {
+    isLoaded = false;
+  });
+  await Promise.all([load, replaced]);
+
+  await run(cluster, "local", "stop", "worker", "1", "--dir", cluster.dir);
+  writeFileSync(site, firstSite);
+  await cluster.startProcess("worker", 1);
+  assert.ok(bytes.equals(await files.readFile("/0")), "the worker remembers its masters");
 });

@@ -128,7 +128,7 @@ export class MasterStatusPage {
 
   /**
    * The configured RPC and web addresses have the order of the journal addresses. A member that was
-   * added later is assumed to have the same ports as this master.
+   * added later tells its RPC port to the leader. Others are assumed to be those of this master.
    */
   #portsOf(address: string): Pick<MemberStatus, "rpc" | "web"> {
     const { configuration } = this.#context;
@@ -150,10 +150,19 @@ export class MasterStatusPage {
     return {
       rpc:
         rpc === undefined
-          ? `${host}:${configuration.get(MasterKeys.rpcPort)}`
+          ? `${host}:${this.#reportedRpcPort(address) ?? configuration.get(MasterKeys.rpcPort)}`
           : formatHostPort(rpc),
       web: web === undefined ? webHere : formatHostPort(web),
     };
+  }
+
+  #reportedRpcPort(journalAddress: string): number | undefined {
+    const { reports } = this.#parts.configuration;
+    for (const { address, value } of reports.valuesOf(MasterKeys.journalPort.key)) {
+      const rpc = parseHostPort(address);
+      if (rpc && formatHostPort({ ...rpc, port: Number(value) }) === journalAddress) return rpc.port;
+    }
+    return undefined;
   }
 
   #workers(): readonly WorkerSummary[] {

@@ -57,8 +57,8 @@ import { removeLeftovers } from "../stores/leftovers.ts";
 import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { type HolderOf, passwordCheck } from "../web_login.ts";
-import { followMasters } from "../zookeeper_masters.ts";
 import { BlockDisks } from "./block_disks.ts";
+import { masterFollower } from "./master_follower.ts";
 import { capacityOf, workerReadings } from "./worker_metrics.ts";
 import { startWorkerWeb } from "./worker_web.ts";
 
@@ -106,7 +106,7 @@ function readerOptions({ configuration, scriptFolder }: DaemonContext): WorkerOp
 }
 
 function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOptions {
-  const { configuration, world } = context;
+  const { configuration } = context;
   const hasLogins = configuration.get(CommonKeys.authenticationType) !== "NOSASL";
   const user = processUser(configuration);
   const groups = groupMapping(context);
@@ -130,9 +130,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
       handoverBytesPerSecond: configuration.get(WorkerKeys.handoverRate),
     },
     masters: masterRpcAddresses(configuration),
-    ...(configuration.get(MasterKeys.zookeeperEnabled)
-      ? { follow: (onMasters) => followMasters(configuration, world, onMasters) }
-      : {}),
+    follow: (onMasters) => masterFollower(context, onMasters),
     credentials: processCredentials(configuration),
     authentication: hasLogins
       ? {

@@ -108,6 +108,14 @@ export class ConfigReports {
     return true;
   }
 
+  /** What the standbys that have registered here report for a property. */
+  valuesOf(key: string): readonly { readonly address: string; readonly value: string }[] {
+    return [...this.#masters.values()].flatMap(({ address, properties }) => {
+      const value = properties?.get(key)?.value ?? null;
+      return value === null ? [] : [{ address, value }];
+    });
+  }
+
   /** Whether the expected number of other masters is live, and all know these rules. */
   doAllKnow(rules: number, self: string, otherCount: number): boolean {
     const nowMs = this.#clock.monotonicMs();
