@@ -217,6 +217,18 @@ test("a bandwidth limits each worker, and a verified job checks again", async ()
   assert.match(jobs.progress(root, at("/d"), TEXT), /SUCCEEDED[\s\S]*Files Processed: 4/);
 });
 
+test("a verified job fails when the cache does not keep what it loads", async () => {
+  const { master, jobs, orders, ended, tool } = setUp(undefined, ["w1"]);
+  for (const name of ["d/a", "d/b", "d/c"]) master.put(name, "x".repeat(1000));
+  tool.fetch = async () => {
+    const evicted = orders.at(-3)?.task.blockId;
+    if (evicted !== undefined) master.locations.delete(evicted);
+  };
+  await jobs.submit(root, wish("/d", { bytesPerSecond: 1000, isVerified: true }));
+  await ended("/d");
+  assert.match(jobs.progress(root, at("/d"), TEXT), /FAILED.*1000B are not cached/s);
+});
+
 test("a path that is removed while it is loaded ends its job", async () => {
   const { master, jobs, ended, tool } = setUp();
   for (const name of ["d/a", "d/b"]) master.put(name);

@@ -15,6 +15,7 @@ import type { WorkerId } from "../../../common/ids.ts";
 import { InvariantError } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import { namesOmissions } from "../../../common/skipped_entries.ts";
+import { formatSize } from "../../../common/units.ts";
 import { preferHealthy } from "../../../common/worker_faults.ts";
 import type { KeyValueReader } from "../../../kv/kv.ts";
 import type { World } from "../../../world/ports.ts";
@@ -56,6 +57,8 @@ const REASON_CHARS_MAX = 500;
  */
 const PAUSE_MS = 500;
 const PAUSE_MS_MAX = 30_000;
+/** Workers report some evictions only with their next heartbeat. */
+const EVICTIONS_REPORTED_MS = 1200;
 /** Longer than a large block takes from a slow store. */
 const SLOT_WAIT_MAX_MS = 60_000;
 /**
@@ -270,30 +273,53 @@ export class LoadJobs {
   /**
    * Loads everything once. A verified job repeats this until no block is missing, or no fewer than
    * before.
+   * @throws RockpoolError RESOURCE_EXHAUSTED when the cache has not kept what was loaded
    */
   async #loadAll(run: Run): Promise<void> {
     for (let missing = Infinity; ; ) {
-      const before = run.job.counts.blocks;
+      const before = run.job.counts;
       const gaps = await this.#pass(run);
       const isFirst = missing === Infinity;
       if (gaps !== null && isFirst) this.#countFailedFile(run, run.job.path, gaps);
-      const found = run.job.counts.blocks - before;
-      if (!run.job.isVerified || found === 0 || found >= missing) return;
-      missing = found;
+      const found = run.job.counts.blocks - before.blocks;
+      if (!run.job.isVerified || found === 0) return;
       run.job = { ...run.job, state: "VERIFYING" };
+      await run.pauses.wait(EVICTIONS_REPORTED_MS);
+      if (found >= missing)
+        return this.#requireCached(run, run.job.counts.blocksFailed - before.blocksFailed);
+      missing = found;
     }
+  }
+
+  /** @param failedCount blocks that are known to be missing, and reported as failed */
+  async #requireCached({ job, abort }: Run, failedCount: number): Promise<void> {
+    let [count, bytes] = [0, 0];
+    for await (const batch of tolerateGaps(this.#list(job), () => {})) {
+      abort.signal.throwIfAborted();
+      for (const { blocks } of batch.filter((file) => this.#isWanted(file)))
+        for (const { locations, lengthBytes } of blocks)
+          if (locations.length === 0) [count, bytes] = [count + 1, bytes + lengthBytes];
+    }
+    if (count <= failedCount) return;
+    throw new RockpoolError(
+      "RESOURCE_EXHAUSTED",
+      `${formatSize(bytes)} are not cached, since the workers evict as much as they load. Add cache space, or load less`,
+    );
+  }
+
+  #list({ user, groups, isSuperuser, path }: LoadJob) {
+    const call: Call = { principal: { user, groups, isSuperuser }, operationId: null };
+    const options = { isRecursive: true, loadMetadata: "once", isStrict: true } as const;
+    return this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted
   }
 
   /** @returns the entries that the listing left out, as one line; null for none */
   async #pass(run: Run): Promise<string | null> {
     const { signal } = run.abort;
-    const { user, groups, isSuperuser, path } = run.job;
-    const call: Call = { principal: { user, groups, isSuperuser }, operationId: null };
     let gaps: string | null = null;
     const onIncomplete = (error: Error) => {
       gaps = shortReason(error).replaceAll("\n", "");
     };
-    const options = { isRecursive: true, loadMetadata: "once", isStrict: true } as const;
     const { counts } = run.job;
     /** Mounts whose files were left out, since their stores hung; null: all are to be loaded. */
     let left = null as ReadonlySet<bigint> | null;
@@ -301,8 +327,7 @@ export class LoadJobs {
       const loading = new Set<Promise<void>>();
       const hanging = new Set<bigint>();
       try {
-        const found = this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted
-        for await (const batch of tolerateGaps(found, onIncomplete))
+        for await (const batch of tolerateGaps(this.#list(run.job), onIncomplete))
           for (const file of batch) {
             signal.throwIfAborted();
             const { mountId } = file;
