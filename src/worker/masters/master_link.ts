@@ -19,7 +19,7 @@ import { WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
 import type { WorkerConditionInit } from "../../proto/gen/worker_condition.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import type { World } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { orTimeout, Pauses } from "../../world/waiting.ts";
 import type { UsageMeter } from "../api/usage_meter.ts";
 import type { BlockChange, MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -52,6 +52,8 @@ const REGISTER_DEADLINE_MS = 120_000;
  * stop.
  */
 const LEAVE_WITHIN_MS = 500;
+/** A hung disk must not stop the heartbeats that report it. */
+const NOTE_WITHIN_MS = 1000;
 const BACKOFF_MAX_MS = 3_000;
 /**
  * Turns of the loop that `confirm` waits for: a master may first tell the worker to register, which
@@ -284,7 +286,8 @@ export class MasterLink {
   async #exchange(): Promise<void> {
     if (this.#mustRegister) await this.#register();
     await this.#heartbeat();
-    await this.#home?.note(this.#channel);
+    const noting = this.#home?.note(this.#channel);
+    if (noting !== undefined) await orTimeout(this.#world.timers, NOTE_WITHIN_MS, noting);
     this.#lastContactMs = this.#world.clock.monotonicMs();
   }
 

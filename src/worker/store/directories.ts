@@ -2,6 +2,7 @@
  * The directories of all tiers: their files, their places, and which of them failed.
  * @module
  */
+
 import { dirname } from "node:path";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isPartialId } from "../../common/ids.ts";
@@ -14,6 +15,7 @@ import type { OpenBlock } from "./block_reader.ts";
 import type { BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import type { DirectoryQuotas, DirectorySpec } from "./directory_quotas.ts";
 import { type Disk, unlessOfDisk } from "./disk.ts";
+import { DiskStalls } from "./disk_stalls.ts";
 import { FaultWindow, UNWRITABLE, watchedDisk } from "./disk_watch.ts";
 import type { Pack } from "./packs/pack.ts";
 import { PageCache } from "./page_cache.ts";
@@ -29,6 +31,8 @@ export function directorySpecs({ tiers }: BlockStoreOptions): readonly Directory
 }
 
 export class Directories {
+  /** By the index of the directory. */
+  readonly stalls: DiskStalls[] = [];
   readonly #tiers: BlockStoreOptions["tiers"];
   readonly #files: readonly BlockDirectory[];
   readonly #places: readonly StoragePlace[];
@@ -66,7 +70,9 @@ export class Directories {
         ),
     );
     this.#files = all.map(({ path }, index) => {
-      const disk = watchedDisk(deps.disk, (error) => {
+      const stalls = new DiskStalls();
+      this.stalls.push(stalls);
+      const disk = watchedDisk(deps.disk, stalls, (error) => {
         if (error.status === "DATA_LOSS") this.#damaged.add(index);
         if (this.#faults[index]?.record() === true) deps.onFailing(index, error);
       });

@@ -3,8 +3,10 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError, type StatusName } from "../../common/errors.ts";
+import { Latch } from "../../world/waiting.ts";
 import type { BlockStore } from "./block_store.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
+import { STALLED_CHECKS_MAX } from "./disk_stalls.ts";
 import { cache, id, inFolder, open, pattern, read, write } from "./store_fixture.ts";
 
 const BYTES = pattern(1000, 1);
@@ -84,4 +86,51 @@ test("a full disk is a fault only if others have filled it", () =>
     state.freeBytes = large.capacityBytes;
     assert.equal(await checkTwice(large), true);
     await large.close();
+  }));
+
+test("a hung disk fails its writers, is reported, and returns when its calls have ended", () =>
+  inFolder(async (folder) => {
+    const real = nodeDisk();
+    const [thawed, reached] = [new Latch(), new Latch()];
+    let isFrozen = false;
+    const whenThawed = async <T>(call: () => Promise<T>) => {
+      if (!isFrozen) return call();
+      reached.open();
+      return thawed.wait().then(call);
+    };
+    const disk: Disk = {
+      ...real,
+      async open(path, mode) {
+        const file = await real.open(path, mode);
+        return {
+          read: (into, at) => file.read(into, at),
+          write: (bytes, at) => whenThawed(() => file.write(bytes, at)),
+          truncate: (lengthBytes) => file.truncate(lengthBytes),
+          sync: () => file.sync(),
+          lengthBytes: () => file.lengthBytes(),
+          close: () => file.close(),
+        };
+      },
+    };
+    const store = await open(folder, disk);
+    await write(store, id(1), BYTES);
+    isFrozen = true;
+    const failed = assert.rejects(write(store, id(2), BYTES), /has not answered for 20 s/);
+    await reached.wait();
+    for (let count = 1; count < STALLED_CHECKS_MAX; count++) store.health.checkStalls();
+    assert.deepEqual(store.health.faults, []);
+    // Other calls may have ended meanwhile.
+    while (store.health.canCache) store.health.checkStalls();
+    await failed;
+    assert.match(store.health.faults.join(), /is unusable: The cache disk has not answered/);
+    assert.deepEqual(await read(store, id(1)), BYTES);
+    assert.equal(await checkTwice(store), false);
+    isFrozen = false;
+    thawed.open();
+    do store.health.checkStalls();
+    while (!(await checkTwice(store)));
+    await write(store, id(2), pattern(1000, 2));
+    assert.deepEqual(await read(store, id(2)), pattern(1000, 2));
+    assert.deepEqual(await read(store, id(1)), BYTES);
+    await store.close();
   }));

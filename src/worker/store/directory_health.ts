@@ -4,6 +4,7 @@
  *     fault                         ends
  *     others have filled the disk   when there is space again
  *     emptied, or not writable      when its folders can be made and written, on the same device
+ *     hung (disk_stalls.ts)         when its calls have ended, and it can be written
  *     I/O errors                    with a restart, since such a disk must get no only replicas
  *     failed at the start           with a restart, since its blocks may be another cluster's
  * @module
@@ -34,7 +35,11 @@ type Parts = Pick<BlockStoreDeps, "reclaim"> & {
   readonly onEvent: (event: BlockStoreEvent) => void;
 };
 
-type Fault = { readonly kind: "full" | "unwritable" | "permanent"; readonly text: string };
+/** A "hung" directory becomes "unwritable" once its blocks are off the list, which reads it. */
+type Fault = {
+  readonly kind: "full" | "hung" | "unwritable" | "permanent";
+  readonly text: string;
+};
 
 export class DirectoryHealth {
   readonly #parts: Parts;
@@ -42,6 +47,7 @@ export class DirectoryHealth {
   /** Their folders were missing at the last check. Whoever removes them may still be at work. */
   readonly #emptied = new Set<number>();
   #timer: Timer | null = null;
+  #checking: Promise<void> | null = null;
   #isClosed = false;
 
   constructor(parts: Parts) {
@@ -68,8 +74,25 @@ export class DirectoryHealth {
   /** Checks again and again, until `close`. */
   start(): void {
     if (this.#isClosed) return;
-    const check = () => void this.check().then(() => this.start());
-    this.#timer = this.#parts.timers.after(CHECK_EVERY_MS, check);
+    this.#timer = this.#parts.timers.after(CHECK_EVERY_MS, () => {
+      this.checkStalls();
+      this.#checking ??= this.check().finally(() => {
+        this.#checking = null;
+      });
+      this.start();
+    });
+  }
+
+  /** Makes no call of a disk, unlike `check`. */
+  checkStalls(): void {
+    const { directories, quotas, lose } = this.#parts;
+    for (const [directory, stalls] of directories.stalls.entries()) {
+      stalls.check();
+      if (stalls.error === null || quotas.isClosed(directory)) continue;
+      const text = `${directories.at(directory).root} is unusable: ${stalls.error.message}`;
+      this.#faults.set(directory, { kind: "hung", text });
+      void lose(directory, stalls.error).catch(unlessOfDisk);
+    }
   }
 
   /** Does not wait for a check, since a disk may hang. */

@@ -7,7 +7,8 @@
 import type { RockpoolError, StatusName } from "../../common/errors.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { Clock } from "../../world/ports.ts";
-import type { Disk, DiskFile } from "./disk.ts";
+import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
+import type { DiskStalls } from "./disk_stalls.ts";
 
 /** A directory is taken out of the tier after FAULTS_MAX failures within FAULT_WINDOW_MS. */
 const FAULTS_MAX = 3;
@@ -39,8 +40,13 @@ export class FaultWindow {
 
 /**
  * Wraps a disk: calls `onFault` for each failure of the device, before the caller gets the error.
+ * @param stalls sees the calls that may hang
  */
-export function watchedDisk(disk: Disk, onFault: (error: RockpoolError) => void): Disk {
+export function watchedDisk(
+  disk: Disk,
+  stalls: DiskStalls,
+  onFault: (error: RockpoolError) => void,
+): Disk {
   const watch = async <T>(result: Promise<T>, faults: readonly StatusName[] = ["DATA_LOSS"]) => {
     try {
       return await result;
@@ -57,23 +63,46 @@ export function watchedDisk(disk: Disk, onFault: (error: RockpoolError) => void)
       throw error;
     }
   };
-  const watchedFile = (file: DiskFile): DiskFile => ({
-    read: (into, positionBytes) => watch(file.read(into, positionBytes)),
-    ...(file.readNow === undefined ? {} : { readNow: readerNow(file) }),
-    write: (bytes, positionBytes) => watch(file.write(bytes, positionBytes)),
-    truncate: (lengthBytes) => watch(file.truncate(lengthBytes)),
-    sync: () => watch(file.sync()),
-    lengthBytes: () => watch(file.lengthBytes()),
-    close: () => watch(file.close()),
-  });
+  const read = <T>(result: Promise<T>) => watch(stalls.read(result));
+  const write = <T>(call: () => Promise<T>) => watch(stalls.write(call));
+  const closeLate = (file: DiskFile) => void file.close().catch(unlessOfDisk);
+  const watchedFile = (file: DiskFile): DiskFile => {
+    // The descriptor stays open for writes that were given up, or they could reach another file.
+    const givenUp: Promise<unknown>[] = [];
+    const change = (call: () => Promise<void>) => {
+      let running: Promise<void> | undefined;
+      return write(() => (running = call())).catch((error: unknown) => {
+        if (running !== undefined && error === stalls.error) givenUp.push(running);
+        throw error;
+      });
+    };
+    return {
+      read: (into, positionBytes) => read(file.read(into, positionBytes)),
+      ...(file.readNow === undefined ? {} : { readNow: readerNow(file) }),
+      write: (bytes, positionBytes) => change(() => file.write(bytes, positionBytes)),
+      truncate: (lengthBytes) => change(() => file.truncate(lengthBytes)),
+      sync: () => change(() => file.sync()),
+      lengthBytes: () => watch(file.lengthBytes()),
+      async close() {
+        if (givenUp.length === 0) await watch(file.close());
+        else void Promise.allSettled(givenUp).then(() => closeLate(file));
+      },
+    };
+  };
+  const open: Disk["open"] = (path, mode) =>
+    mode === "read"
+      ? read(disk.open(path, mode))
+      : watch(
+          stalls.write(() => disk.open(path, mode), closeLate),
+          mode === "create" ? UNWRITABLE : undefined,
+        );
   return {
-    open: async (path, mode) =>
-      watchedFile(await watch(disk.open(path, mode), mode === "create" ? UNWRITABLE : undefined)),
-    readAll: (path) => watch(disk.readAll(path)),
-    writeAll: (path, bytes, isSynced) => watch(disk.writeAll(path, bytes, isSynced)),
-    rename: (from, to) => watch(disk.rename(from, to)),
-    link: (from, to) => watch(disk.link(from, to)),
-    remove: (path) => watch(disk.remove(path)),
+    open: async (path, mode) => watchedFile(await open(path, mode)),
+    readAll: (path) => read(disk.readAll(path)),
+    writeAll: (path, bytes, isSynced) => write(() => disk.writeAll(path, bytes, isSynced)),
+    rename: (from, to) => write(() => disk.rename(from, to)),
+    link: (from, to) => write(() => disk.link(from, to)),
+    remove: (path) => write(() => disk.remove(path)),
     lengthOf: (path) => watch(disk.lengthOf(path)),
     lengthNow: (path) => disk.lengthNow(path),
     modifiedMsOf: (path) => watch(disk.modifiedMsOf(path)),
@@ -81,8 +110,8 @@ export function watchedDisk(disk: Disk, onFault: (error: RockpoolError) => void)
     freeMemory: () => disk.freeMemory?.() ?? 0,
     isInMemory: async (path) => (await disk.isInMemory?.(path)) === true,
     files: (path) => watch(disk.files(path)),
-    makeDirectory: (path, mode) => watch(disk.makeDirectory(path, mode)),
-    setMode: (path, mode) => watch(disk.setMode(path, mode)),
-    syncDirectory: (path) => watch(disk.syncDirectory(path)),
+    makeDirectory: (path, mode) => write(() => disk.makeDirectory(path, mode)),
+    setMode: (path, mode) => write(() => disk.setMode(path, mode)),
+    syncDirectory: (path) => write(() => disk.syncDirectory(path)),
   };
 }
