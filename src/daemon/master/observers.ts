@@ -22,6 +22,8 @@ import { type DaemonContext, processUser } from "../daemon.ts";
 import { MasterHealth } from "./health.ts";
 import type { MasterParts } from "./parts.ts";
 
+/** Workers retry a master at least every 3 s. */
+const REGISTRATION_MS = 10_000;
 const AUDIT_FILE = "master_audit.log";
 
 function openAudit({ configuration, telemetry }: DaemonContext): AuditLog | null {
@@ -45,6 +47,7 @@ export class MasterObservers {
   readonly #parts: MasterParts;
   readonly #slowMs: number;
   #slowCount = 0;
+  #liveCount = 0;
 
   constructor(context: DaemonContext, parts: MasterParts) {
     const { world, configuration } = context;
@@ -63,6 +66,7 @@ export class MasterObservers {
       hasPlace: (blockId) => parts.blocks.locationsOf(blockId).length > 0,
       version: () => this.#version(),
       isServing: parts.isServing,
+      registrationMs: REGISTRATION_MS,
       ...world,
     });
     parts.namespace.ttl.onExpired((event) => this.#recordExpired(event));
@@ -76,10 +80,18 @@ export class MasterObservers {
     return this.#slowCount;
   }
 
-  /** Removes the activity of lost and forgotten workers from the metrics. */
+  /** Counts the backlog, probes the stores, and looks for lost blocks again, for a while. */
+  async refreshHealth(waitMs: number): Promise<void> {
+    const recount = this.census.result.lostFileCount > 0 ? this.census.fresh(waitMs) : null;
+    await Promise.all([this.health.refresh(waitMs), recount]);
+  }
+
+  /** Follows the workers in the census, and removes the activity of lost ones from the metrics. */
   checkWorkers(): void {
     const workers = this.#parts.blocks.workers();
     const live = workers.filter(({ isLive }) => isLive);
+    if (live.length > this.#liveCount) this.census.noteRegistration();
+    this.#liveCount = live.length;
     this.workerMetrics.retain(
       new Set<WorkerId>(live.map(({ id }) => id)),
       new Set<WorkerId>(workers.map(({ id }) => id)),

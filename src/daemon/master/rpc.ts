@@ -123,11 +123,8 @@ function servicePorts(
       activity: async (query, viewer) =>
         watch.health.activityReport(query, await watch.health.usage.viewerOf(viewer, query)),
       async report() {
-        const { census, health } = watch;
-        // A census from before the workers registered takes their files for lost.
-        const recount = census.result.lostFileCount > 0 ? census.fresh(HEALTH_WAIT_MS) : null;
-        await Promise.all([health.refresh(HEALTH_WAIT_MS), recount]);
-        return health.report(page.status());
+        await watch.refreshHealth(HEALTH_WAIT_MS);
+        return watch.health.report(page.status());
       },
     },
     clearMetrics: () => {

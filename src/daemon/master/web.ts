@@ -124,7 +124,7 @@ export async function startMasterWeb(
             ],
             status: () => page.status(),
             async health() {
-              await watch.health.refresh(HEALTH_WAIT_MS);
+              await watch.refreshHealth(HEALTH_WAIT_MS);
               return {
                 ...watch.health.report(page.status()),
                 history: watch.health.activity.history,

@@ -7,7 +7,7 @@ import { Census, NO_CENSUS } from "./census.ts";
 import { CREATE_FILE, FakeWorld, until } from "./master_fixture.ts";
 
 /** A namespace of some directories, and a census whose timers the test controls. */
-function counted(directories: number, isServing = () => true) {
+function counted(directories: number, isServing = () => true, registrationMs = 0) {
   const replica = new Replica();
   replica.run(INITIALIZE);
   for (let number = 0; number < directories; number++)
@@ -30,6 +30,7 @@ function counted(directories: number, isServing = () => true) {
     hasPlace: (blockId) => places.has(blockId),
     version: () => version.text,
     isServing,
+    registrationMs,
     ...world,
   });
   const passHalfMinutes = async (count: number) => {
@@ -87,8 +88,7 @@ test("a standby repeats a long census seldom, and soon once it leads", async () 
   census.stop();
 });
 
-test("a standby that has counted a lost block repeats its census soon", async () => {
-  const { census, version, replica, places, passHalfMinutes } = counted(1200, () => false);
+function writeFile(replica: Replica): BlockId {
   const path = parsePath("/f");
   const created = replica.run({ ...CREATE_FILE, kind: "createFile", path });
   assert.ok(created.isOk && created.value.kind === "inode");
@@ -102,6 +102,32 @@ test("a standby that has counted a lost block repeats its census soon", async ()
     isAsyncPersist: false,
     contentHash: "",
   });
+  return blockId;
+}
+
+test("no block is lost while workers register after a start, or once its worker is back", async () => {
+  const { census, version, replica, places, world } = counted(0, () => true, 10_000);
+  const blockId = writeFile(replica);
+  const lostAfter = async (timeMs: number) => {
+    for (let passedMs = 0; passedMs < timeMs; passedMs += 100) {
+      world.pass(100);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return census.result.lostFileCount;
+  };
+  census.start();
+  assert.deepEqual([await lostAfter(1000), census.result.blockCount], [0, 1]);
+  assert.equal(await lostAfter(31_000), 1);
+  places.add(blockId);
+  version.text = "2";
+  census.noteRegistration();
+  assert.equal(await lostAfter(1000), 0);
+  census.stop();
+});
+
+test("a standby that has counted a lost block repeats its census soon", async () => {
+  const { census, version, replica, places, passHalfMinutes } = counted(1200, () => false);
+  const blockId = writeFile(replica);
   census.start();
   assert.equal((await passHalfMinutes(8)).lostBlockCount, 1);
   places.add(blockId);

@@ -75,6 +75,8 @@ export type CensusOptions = {
   /** Changes whenever a new census could have another result. */
   readonly version: () => string;
   readonly isServing: () => boolean;
+  /** How long workers take to register after the start. No block counts as lost before that. */
+  readonly registrationMs?: number;
   readonly clock: Clock;
   readonly timers: Timers;
 };
@@ -89,6 +91,7 @@ export class Census {
   /** A caller waits for the running census, which then makes no pauses. */
   #isAwaited = false;
   #isStopped = false;
+  #registrationEndMs = 0;
 
   constructor(options: CensusOptions) {
     this.#options = options;
@@ -100,7 +103,14 @@ export class Census {
   }
 
   start(): void {
+    const { clock, registrationMs = 0 } = this.#options;
+    this.#registrationEndMs = clock.monotonicMs() + registrationMs;
     this.#scheduleIn(PAUSE_MS);
+  }
+
+  /** Counts again soon if a worker that has registered may have the lost blocks. */
+  noteRegistration(): void {
+    if (this.#result.lostBlockCount > 0 && this.#running === null) this.#scheduleIn(PAUSE_MS);
   }
 
   stop(): void {
@@ -118,6 +128,7 @@ export class Census {
 
   #scheduleIn(delayMs: number): void {
     if (this.#isStopped) return;
+    this.#timer?.cancel();
     this.#timer = this.#options.timers.after(delayMs, () => {
       void this.#runIfDue().then(() => this.#scheduleIn(INTERVAL_MS));
     });
@@ -149,6 +160,7 @@ export class Census {
   async #count(): Promise<void> {
     const { rows, version, clock } = this.#options;
     const begunAt = version();
+    const isEarly = clock.monotonicMs() < this.#registrationEndMs;
     const tally: Tally = { ...NO_CENSUS, cachedFileIds: [] };
     let start = idKey(TABLE.inode, 0n);
     const end = new Uint8Array([TABLE.inode + 1]);
@@ -170,8 +182,10 @@ export class Census {
       await this.#pause(clock.monotonicMs() - begunMs);
     }
     if (this.#isStopped) return;
-    this.#version = begunAt;
-    this.#result = { ...tally, atMs: clock.wallMs() };
+    const isDoubtful = isEarly && tally.lostBlockCount > 0;
+    this.#version = isDoubtful ? null : begunAt;
+    const unknown = isDoubtful && { lostBlockCount: 0, lostFileCount: 0 };
+    this.#result = { ...tally, ...unknown, atMs: clock.wallMs() };
   }
 
   #countFile(file: FileInode, tally: Tally): void {
