@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Activity, INTERVAL_MS, type Reported } from "./activity.ts";
 
@@ -41,6 +42,17 @@ test("requests are those sent, or the calls of a worker that does not count them
   report("b", metric("StoreRequests", 3, store));
   assert.equal(activity.requestsWithin("s3://b", 2 * INTERVAL_MS), 23);
   assert.equal(activity.requestsWithin("s3://b", INTERVAL_MS), 3);
+});
+
+test("in an outage all calls count as errors, however often each was retried", () => {
+  const { activity, report } = setUp();
+  const store = { store: "s3://b" };
+  const counts = { StoreRequests: 4, StoreErrors: 4, StoreSentRequests: 10 };
+  report("a", ...Object.entries(counts).map(([name, value]) => metric(name, value, store)));
+  const { errors, calls, requests } = activity.totalsOf("s3://b");
+  assert.deepEqual([errors / calls, requests], [1, 10]);
+  const alerts = readFileSync("conf/alerts.yml", "utf8");
+  assert.ok(alerts.includes("rate(Rockpool_StoreErrors[5m]) / rate(Rockpool_StoreCalls[5m])"));
 });
 
 test("a store is down until any process reaches it, and degraded for a minute", () => {
