@@ -63,6 +63,8 @@ export type NamespaceEvent =
       readonly group: string;
       readonly mode: number;
     }
+  /** A delete has failed, since a newer file that it waits for is only on a silent worker. */
+  | { readonly kind: "deleteBlocked"; readonly path: Path; readonly message: string }
   /** A TTL ended, but the path cannot be removed. It stays, and its TTL is cleared. */
   | { readonly kind: "ttlRefused"; readonly path: Path; readonly reason: string }
   /** A file was removed because its client disconnected long ago without completing it. */

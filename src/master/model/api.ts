@@ -538,6 +538,8 @@ export type WorkerInfo = {
   /** The worker serves the blocks that it has, but gets no new ones. */
   readonly isDecommissioned: boolean;
   readonly lastContactMs: number;
+  /** The same on the monotonic clock. */
+  readonly heardAtMs?: number;
   readonly startedMs: number;
   readonly tiers: readonly TierUsage[];
   readonly buildVersion: string;

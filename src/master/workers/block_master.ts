@@ -499,6 +499,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         ...(ejection !== undefined && { ejection }),
         isDecommissioned: worker.isDecommissioned,
         lastContactMs: worker.lastContactMs,
+        heardAtMs: worker.heardAtMs,
         startedMs: worker.registeredMs,
         tiers: worker.tiers,
         ...worker.build,

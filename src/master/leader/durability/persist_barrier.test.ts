@@ -171,6 +171,21 @@ test("a full store fails a sync, and lets deletes through", async () => {
   assert.equal((await sync(NEW)).persistence, "PERSISTED");
 });
 
+test("a delete stops waiting for a worker that stays away, and the file is reported", async () => {
+  const { write, remove, worker, world, barrier, isStored } = setUp();
+  await write(NEW);
+  worker.hasBlocks = false;
+  world.pass(19_000);
+  await rejects(remove(OLD), "UNAVAILABLE");
+  assert.deepEqual(barrier.blockersOfDeletes(), []);
+  world.pass(1000);
+  await rejects(remove(OLD), "FAILED_PRECONDITION", /day=2\/new.*is silent. Start that worker/);
+  assert.deepEqual([barrier.blockersOfDeletes(), isStored(OLD)], [[NEW], true]);
+  worker.hasBlocks = true;
+  assert.deepEqual(barrier.blockersOfDeletes(), []);
+  await remove(OLD);
+});
+
 test("the old data stays when the successor's worker or the leader is lost", async () => {
   const { write, remove, worker, scheduler, isStored } = setUp();
   await write(NEW);

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
@@ -33,6 +34,12 @@ const WINDOW = 16;
 /** A failure can make the next attempt use another temporary directory, so it is not final. */
 const ATTEMPTS_MAX = 3;
 const HURRY_MS = 2000;
+/** A delete waits so long for a silent worker, which is enough for its restart. */
+const STRANDED_MS_MAX = 20_000;
+const BLOCKERS_MAX = 100;
+
+const STRANDED_REMEDY =
+  "Start that worker, or remove its file, or skip the check with `rockpool fs rm -U`";
 
 type Waiter = Pick<Call, "givenUp" | "times">;
 type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
@@ -40,6 +47,8 @@ type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "schedu
 export class PersistBarrier {
   readonly writes: ClientWrites;
   readonly #parts: Parts;
+  /** Files of silent workers that have made a delete fail. */
+  readonly #blockers = new BoundedMap<InodeId, true>(BLOCKERS_MAX);
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -100,11 +109,24 @@ export class PersistBarrier {
     // Only deletes can make space in a full store.
     if (failed === null || isFull(failed.error)) return;
     const successor = state.view.pathOf(failed.fileId);
-    throw errorOf(
-      failed,
-      `Cannot remove ${path} before the newer file ${successor} is persisted`,
-      `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``,
-    );
+    const what = `Cannot remove ${path} before the newer file ${successor} is persisted`;
+    const remedy = `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``;
+    if (!this.#isStranded(failed.fileId)) throw errorOf(failed, what, remedy);
+    const message = `${what}, and a worker with its only copy is silent. ${STRANDED_REMEDY}`;
+    this.#blockers.setNewest(failed.fileId, true);
+    this.#parts.onEvent({ kind: "deleteBlocked", path, message });
+    throw new RockpoolError("FAILED_PRECONDITION", message, STRANDED_REMEDY);
+  }
+
+  /** The paths of files that have made a delete fail, while their workers are still silent. */
+  blockersOfDeletes(): readonly Path[] {
+    for (const [id] of this.#blockers.entries())
+      if (!this.#isStranded(id)) this.#blockers.delete(id);
+    return [...this.#blockers.entries()].flatMap(([id]) => this.#parts.state.view.pathOf(id) ?? []);
+  }
+
+  #isStranded(fileId: InodeId): boolean {
+    return (this.#parts.queue.scheduler?.strandedMs(fileId) ?? 0) >= STRANDED_MS_MAX;
   }
 
   /**

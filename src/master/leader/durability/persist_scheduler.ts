@@ -71,7 +71,7 @@ export interface PersistQueue {
   attach?(scheduler: AttachedScheduler): void;
 }
 
-export type AttachedScheduler = Pick<PersistScheduler, "expedite" | "endObsolete">;
+export type AttachedScheduler = Pick<PersistScheduler, "expedite" | "endObsolete" | "strandedMs">;
 
 export type FailedAttempt = { readonly fileId: InodeId; readonly error: unknown };
 
@@ -196,6 +196,9 @@ export class PersistScheduler {
   readonly #cursor: Cursor = { fileId: null };
   /** Position among the files before `#cursor`. It advances only while none of them can start. */
   readonly #rescanCursor: Cursor = { fileId: null };
+  #liveCount = 0;
+  /** When the last worker has left, or this leadership has begun. */
+  #departedMs = 0;
   #scanCount = 0;
   #round = 0;
   #refill: Promise<void> | null = null;
@@ -238,6 +241,7 @@ export class PersistScheduler {
   start(): void {
     invariant(!this.#leadership.isHeld, "leadership is gained once before it is lost");
     this.#leadership.begin();
+    this.#departedMs = this.#parts.world.clock.monotonicMs();
     this.#cursor.fileId = null;
     this.#pump();
   }
@@ -274,6 +278,22 @@ export class PersistScheduler {
     return (
       failed ?? new Promise((resolve, reject) => this.#waiters.add({ fileIds, resolve, reject }))
     );
+  }
+
+  /** For how long no worker with one of a queued file's blocks has been heard. */
+  strandedMs(fileId: InodeId): number {
+    if (!this.#leadership.isHeld) return 0;
+    const { blocks, world } = this.#parts;
+    const nowMs = world.clock.monotonicMs();
+    this.#noteDepartures();
+    const heardMs = new Map(blocks.workers().map(({ id, heardAtMs = nowMs }) => [id, heardAtMs]));
+    let sinceMs = nowMs;
+    for (const { blockId, isStored } of this.#find(fileId)?.read()?.blocks ?? []) {
+      if (isStored === true) continue;
+      const times = blocks.locationsOf(blockId).flatMap((at) => heardMs.get(at.workerId) ?? []);
+      sinceMs = Math.min(sinceMs, times.length === 0 ? this.#departedMs : Math.max(...times));
+    }
+    return nowMs - sinceMs;
   }
 
   /** @returns a file that lacks more than a free slot */
@@ -318,6 +338,7 @@ export class PersistScheduler {
   #pump(): void {
     if (!this.#leadership.isHeld) return;
     this.#abortLost();
+    this.#noteDepartures();
     this.#noteSilentStores();
     const live = this.#askableWorkers();
     const free = this.#freeSlots(live);
@@ -409,6 +430,12 @@ export class PersistScheduler {
         this.#retryNow(({ workerId }) => workerId === id);
     }
     return new Map([...live.values()].map(({ id, address }) => [id, address]));
+  }
+
+  #noteDepartures(): void {
+    const count = this.#liveWorkers().length;
+    if (count < this.#liveCount) this.#departedMs = this.#parts.world.clock.monotonicMs();
+    this.#liveCount = count;
   }
 
   #abortLost(): void {

@@ -236,6 +236,7 @@ test("fsync awaits a name whose upload starts over because the primary has overt
   let rounds = 0;
   persistQueue.attach?.({
     endObsolete() {},
+    strandedMs: () => 0,
     async expedite() {
       if (rounds++ === 0) await overtake();
       await persistNext(master, "data+");
