@@ -172,7 +172,7 @@ export class MasterChannel {
     const retries = this.#patience();
     const ageMs = stopwatch();
     for (;;) {
-      const index = await this.#find(retries.remainingMs(Date.now()), options.signal);
+      const index = await this.#find(retries.remainingMs(performance.now()), options.signal);
       if (retries.failures > 0 && isOperation(request))
         bytes = shape.request.encode(withAge(request, ageMs()));
       const { channel, calls } = this.#masterAt(index);
@@ -200,7 +200,7 @@ export class MasterChannel {
     const bytes = shape.request.encode(request);
     const retries = this.#patience();
     for (;;) {
-      const index = await this.#find(retries.remainingMs(Date.now()), options.signal);
+      const index = await this.#find(retries.remainingMs(performance.now()), options.signal);
       let hasBegun = false;
       const { channel, calls } = this.#masterAt(index);
       let endWait = calls.begin();
@@ -250,7 +250,10 @@ export class MasterChannel {
   #patience(): Retries {
     const { budgetMs } = this.#retry;
     const limitMs = this.#isLed ? budgetMs : this.#firstAnswerMs;
-    return new Retries({ ...this.#retry, budgetMs: Math.min(budgetMs, limitMs) }, Date.now());
+    return new Retries(
+      { ...this.#retry, budgetMs: Math.min(budgetMs, limitMs) },
+      performance.now(),
+    );
   }
 
   async #find(budgetMs: number, signal: AbortSignal | undefined): Promise<number> {
@@ -382,10 +385,9 @@ export class MasterChannel {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     if (signal?.aborted === true || this.#closed.signal.aborted) throw error;
-    const pauseMs = retries.pauseAfter(error, Date.now(), Math.random());
+    const pauseMs = retries.pauseAfter(error, performance.now(), Math.random());
     if (pauseMs === null) throw await this.#givenUp(index, error);
-    const nowMs = Date.now();
-    this.#onRetry(error, nowMs + retries.remainingMs(nowMs));
+    this.#onRetry(error, Date.now() + retries.remainingMs(performance.now()));
     // Errors that are worth a retry do not come from a working leader, so the leader is looked for
     // again.
     this.#finder.forget(index);

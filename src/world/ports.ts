@@ -12,6 +12,16 @@ export interface Clock {
    * (Exception: zookeeper/session.ts uses it to be more careful.)
    */
   wallMs(): number;
+  /** Only masters have it. Read it through cluster_time.ts. */
+  readonly cluster?: ClusterTime;
+}
+
+/** The time of day by the clocks of all masters, in milliseconds since 1970. */
+export interface ClusterTime {
+  /** For dates. */
+  nowMs(): number;
+  /** A time that a majority has reached, for deletions; null while that is unknown. */
+  passedMs(): number | null;
 }
 
 export interface Random {

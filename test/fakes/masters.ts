@@ -360,7 +360,7 @@ export async function startMaster(
       raftAddresses: ["m1:19200", "m2:19200"],
       zookeeperAddresses: [],
     }),
-    group: () => ({ term: 1, clusterId: fake.clusterId, masters: [] }),
+    group: () => ({ term: 1, clusterId: fake.clusterId, masters: [], timeMs: Date.now() }),
     journal: fakeJournal(fake),
     backups: new BackupJobs({
       host: "m1",

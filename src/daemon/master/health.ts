@@ -22,6 +22,7 @@ import type { CallContext } from "../../rpc/service.ts";
 import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
 import type { Backlog, HealthReport, StoreHealth } from "../../telemetry/health_report.ts";
 import type { MasterStatus } from "../../web/api_types.ts";
+import { clusterMs } from "../../world/cluster_time.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { MasterParts } from "./parts.ts";
 import { MasterUsage, readOr } from "./usage.ts";
@@ -117,7 +118,7 @@ export class MasterHealth {
 
   backlog(): Backlog {
     const { fileCount, bytes, oldestMs } = this.#backlog;
-    return { fileCount, bytes, oldestAgeMs: Math.max(0, this.#world.clock.wallMs() - oldestMs) };
+    return { fileCount, bytes, oldestAgeMs: Math.max(0, clusterMs(this.#world.clock) - oldestMs) };
   }
 
   /** @throws RockpoolError INVALID_ARGUMENT */
@@ -150,8 +151,10 @@ export class MasterHealth {
       stores,
       backlog,
       journalWarnings,
+      skewedMasters: this.#parts.clock.skewed(this.#parts.configuration.address),
       hasFailedPersists: persists.failures(1).length > 0,
       conflicts: isServing ? namespace.storeChanges.conflicts() : [],
+      blockersOfDeletes: isServing ? namespace.barrier.blockersOfDeletes() : [],
       failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,
       lostFileCount: census.lostFileCount,
       liveWorkerCount: workers.filter(({ state }) => state === "live").length,

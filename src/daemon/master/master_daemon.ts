@@ -15,7 +15,9 @@ import { MasterKeys } from "../../conf/master_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { openLmdb } from "../../kv/lmdb_kv.ts";
 import { journalFolders } from "../../local/state_folders.ts";
+import { ClusterClock } from "../../master/health/cluster_clock.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
+import { type ClockEvent, ClockExchange } from "../../master/services/clock_exchange.ts";
 import type { RpcServer } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
@@ -24,7 +26,13 @@ import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts
 import type { WebServer } from "../../web/server.ts";
 import { makeFolder } from "../../world/folders.ts";
 import type { Timer } from "../../world/ports.ts";
-import { type Daemon, type DaemonContext, processUser, warnOfLoopback } from "../daemon.ts";
+import {
+  type Daemon,
+  type DaemonContext,
+  processCredentials,
+  processUser,
+  warnOfLoopback,
+} from "../daemon.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { bindMetastore } from "../journal/metastore_owner.ts";
 import { journalPlace, startJournal } from "../journal/open_journal.ts";
@@ -44,6 +52,7 @@ import { protectFolder } from "./private_folders.ts";
 import { requireSoundBackup } from "./restore.ts";
 import { masterRpcServer } from "./rpc.ts";
 import { MasterStatusPage } from "./status.ts";
+import { readOr } from "./usage.ts";
 import { startMasterWeb } from "./web.ts";
 
 /** Interval for checking for silent workers, in addition to the check by each call. */
@@ -106,6 +115,8 @@ function makeMetastoreFolder(configuration: Configuration): string {
 
 class MasterDaemon implements Daemon {
   readonly #context: DaemonContext;
+  readonly #clock: ClusterClock;
+  #exchange: ClockExchange | null = null;
   #parts: MasterParts | null = null;
   #rpc: RpcServer | null = null;
   #web: WebServer | null = null;
@@ -116,7 +127,10 @@ class MasterDaemon implements Daemon {
   #temporaries: TemporaryFiles | null = null;
 
   constructor(context: DaemonContext) {
-    this.#context = context;
+    const { world } = context;
+    this.#clock = new ClusterClock(world.clock);
+    const clock = { ...world.clock, cluster: this.#clock };
+    this.#context = { ...context, world: { ...world, clock } };
   }
 
   async start() {
@@ -169,6 +183,7 @@ class MasterDaemon implements Daemon {
       stores.sentCountOf,
     );
     const parts = createParts(this.#context, {
+      clock: this.#clock,
       place,
       store,
       stores,
@@ -224,11 +239,25 @@ class MasterDaemon implements Daemon {
     watch.health.start();
     parts.backups.startDaily();
     parts.configuration.start();
+    this.#compareClocks(parts, page);
     this.#warnOfLoopback();
     this.#checkWorkers(parts, world);
     this.#proof = world.timers.after(METADATA_PROVEN_MS, proven);
     const { lastIndex, appliedIndex } = parts.journal.status();
     return { rpcPort, webPort: web.port, lastIndex, appliedIndex };
+  }
+
+  #compareClocks(parts: MasterParts, page: MasterStatusPage): void {
+    const { configuration, telemetry, world } = this.#context;
+    this.#exchange = new ClockExchange({
+      clock: this.#clock,
+      self: parts.configuration.address,
+      group: () => readOr(null, () => page.group()),
+      auth: processCredentials(configuration),
+      world,
+      onEvent: telemetry.listen<ClockEvent>("health", { clockSkewed: "warn" }),
+    });
+    void this.#exchange.run();
   }
 
   /** Runs in the background, since name resolution may be slow. */
@@ -268,6 +297,7 @@ class MasterDaemon implements Daemon {
   async stop(): Promise<void> {
     this.#checks?.cancel();
     this.#proof?.cancel();
+    this.#exchange?.close();
     this.#parts?.admin.close();
     this.#parts?.backups.close();
     this.#parts?.restore.close();

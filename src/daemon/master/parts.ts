@@ -18,6 +18,7 @@ import { Backuper } from "../../master/backup/backuper.ts";
 import { Restorer } from "../../master/backup/restorer.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import { createMasterState, type MasterState } from "../../master/commands/state_machine.ts";
+import type { ClusterClock } from "../../master/health/cluster_clock.ts";
 import { PersistScheduler } from "../../master/leader/durability/persist_scheduler.ts";
 import { LoginTokens } from "../../master/leader/login_tokens.ts";
 import { Proposer } from "../../master/leader/proposer.ts";
@@ -58,6 +59,7 @@ const PERSIST_PER_WORKER = 8;
 const COPY_PER_WORKER = 4;
 const COPY_CONCURRENCY = 64;
 export type MasterParts = {
+  readonly clock: ClusterClock;
   readonly store: KeyValueStore;
   readonly storeMeters: StoreMeters;
   readonly state: MasterState;
@@ -139,6 +141,7 @@ function createCopies(
 }
 
 export type PartsOptions = {
+  readonly clock: ClusterClock;
   readonly place: JournalPlace;
   readonly store: KeyValueStore;
   readonly stores: UnderStores;
@@ -204,6 +207,7 @@ function createNamespace(
       persistConflict: "warn",
       rootUfsDiffers: "warn",
       intentDelayed: "warn",
+      deleteBlocked: "warn",
       jobCommitDelayed: "warn",
       restoreInterrupted: "warn",
       listingIncomplete: "warn",
@@ -347,6 +351,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
     journalTimes,
     workerHealth,
     storeMeters: options.storeMeters,
+    clock: options.clock,
   };
 }
 

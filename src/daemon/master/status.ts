@@ -91,7 +91,8 @@ export class MasterStatusPage {
       const rpc = parseHostPort(this.#portsOf(address).rpc);
       return rpc === null ? [] : [{ ...rpc, isSelf }];
     });
-    return { term, clusterId: view.isInitialized() ? view.state().clusterId : "", masters };
+    const clusterId = view.isInitialized() ? view.state().clusterId : "";
+    return { term, clusterId, masters, timeMs: this.#context.world.clock.wallMs() };
   }
 
   #journalWarnings(): readonly string[] {
@@ -160,7 +161,8 @@ export class MasterStatusPage {
     const { reports } = this.#parts.configuration;
     for (const { address, value } of reports.valuesOf(MasterKeys.journalPort.key)) {
       const rpc = parseHostPort(address);
-      if (rpc && formatHostPort({ ...rpc, port: Number(value) }) === journalAddress) return rpc.port;
+      if (rpc && formatHostPort({ ...rpc, port: Number(value) }) === journalAddress)
+        return rpc.port;
     }
     return undefined;
   }

@@ -12,6 +12,7 @@ import type { Command, CommandOf, JournalEntry } from "../model/command.ts";
 import { endFirstIntents } from "../model/first_intents.ts";
 import type { ApplyValue } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { setBackTo, setsTimeBack, steadyMsOf } from "../model/journal_time.ts";
 import { adoptRules } from "../model/rules.ts";
 import {
   checkRename,
@@ -207,6 +208,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   makeSpecial: planned(checkMakeSpecial, makeSpecial),
   mount: planned(checkMount, mount),
   newBlock: planned(checkNewBlock, newBlock),
+  noteTime: unchecked(() => NOTHING),
   openFile: planned(checkOpenFile, openFile),
   openReserved: planned(checkOpenReserved, (context, walk, { change, fileId }) =>
     openFile(context, walk, change, fileId),
@@ -269,6 +271,14 @@ export function check(context: CheckContext, command: Command): Apply {
   return (HANDLERS[command.kind] as Handler<Command>)(context, command); // that of its kind
 }
 
+/** The time of day at which an entry takes effect. A new leader's clock may be behind. */
+function timeOf(editor: NamespaceEditor, entryMs: number, maySetBack: boolean): number {
+  const rules = editor.view.rules();
+  if (maySetBack && rules >= 15 && setsTimeBack(editor.state.lastTimeMs, entryMs))
+    editor.setState(setBackTo(editor.state, entryMs, editor.ids().nextContainerId));
+  return Math.max(entryMs, editor.state.lastTimeMs + (rules >= 11 ? 0 : 1));
+}
+
 export function applyEntry(
   editor: NamespaceEditor,
   entry: JournalEntry,
@@ -278,9 +288,6 @@ export function applyEntry(
   const key = resultKey(entry.operationId, command, principal.user);
   const first = firstResult(editor.transaction, entry);
   if (first !== null) return { isOk: true, ...first };
-  // The clock of a new leader may be behind the time of the last entry.
-  const stepMs = editor.view.rules() >= 11 ? 0 : 1;
-  const timeMs = Math.max(entry.timeMs, editor.state.lastTimeMs + stepMs);
   let carryOut: Apply;
   try {
     const restoring = editor.view.restoring();
@@ -294,11 +301,14 @@ export function applyEntry(
     const { status, message, remedy, reason } = error;
     return { isOk: false, status, message, remedy, reason };
   }
+  // adoptRules can be applied during a restore, and must leave the namespace equal to its backup.
+  const movesTime = !isRestore(command) && command.kind !== "adoptRules";
+  const timeMs = timeOf(editor, entry.timeMs, movesTime);
   const context = { editor, principal, timeMs };
   const outcome = reserve(context, entry) ?? carryOut(context);
   if (outcome.value.kind !== "held") editor.noteApplied(command);
-  // adoptRules can be applied during a restore, and must leave the namespace equal to its backup.
-  if (!isRestore(command) && command.kind !== "adoptRules") editor.setState({ lastTimeMs: timeMs });
-  if (key !== null) rememberResult(editor, { key, result: outcome, timeMs }, dedupeEntriesMax);
+  if (movesTime) editor.setState({ lastTimeMs: timeMs });
+  const steadyMs = steadyMsOf(editor.state, timeMs);
+  if (key !== null) rememberResult(editor, { key, result: outcome, steadyMs }, dedupeEntriesMax);
   return { isOk: true, ...outcome };
 }

@@ -87,27 +87,30 @@ export function replaceResult(
 
 export function rememberResult(
   editor: NamespaceEditor,
-  operation: { readonly key: Uint8Array; readonly result: DedupeRow; readonly timeMs: number },
+  operation: { readonly key: Uint8Array; readonly result: DedupeRow; readonly steadyMs: number },
   entriesMin: number,
 ): void {
   const { transaction } = editor;
-  const { key, result, timeMs } = operation;
+  const { key, result, steadyMs } = operation;
   const number = editor.state.nextDedupeNumber;
   const isTimed = editor.view.rules() >= 11;
   transaction.put(key, dedupeRow.encode(result));
   transaction.put(
     idKey(TABLE.dedupeOrder, BigInt(number)),
-    isTimed ? resultOrderRow.encode(timeMs, key) : key,
+    isTimed ? resultOrderRow.encode(steadyMs, key) : key,
   );
   editor.setState({ nextDedupeNumber: number + 1 });
   const newest = number - entriesMin;
   if (newest <= 0) return;
   if (!isTimed) forget(editor, newest, newest, Number.POSITIVE_INFINITY);
   else if (number % Math.min(SWEEP_EVERY, entriesMin) === 0)
-    forget(editor, 0, newest, timeMs - KEPT_MS);
+    forget(editor, 0, newest, steadyMs - KEPT_MS);
 }
 
-/** Whether the result of an operation that began `ageMs` ago may have been forgotten. */
+/**
+ * Whether the result of an operation that began `ageMs` ago may have been forgotten.
+ * @param nowMs the steady time (journal_time.ts)
+ */
 export function mayBeForgotten(rows: KeyValueReader, ageMs: number, nowMs: number): boolean {
   if (ageMs + SKEW_MS < KEPT_MS) return false;
   const start = idKey(TABLE.dedupeOrder, 0n);

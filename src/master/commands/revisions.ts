@@ -2,9 +2,11 @@
  * Tracks which revision of an edited file (edit.ts) is stored, and which goes next. Pure.
  * @module
  */
+
 import { editsOf, heldBlockIdsOf, revisionOf, withEdits } from "../model/edits/revisions.ts";
 import type { FileInode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { steadyMsOf } from "../model/journal_time.ts";
 import { persistWaitKey } from "../model/persist_wait_index.ts";
 import type { ChangeContext } from "./context.ts";
 
@@ -45,7 +47,7 @@ function delayed({ editor, timeMs }: ChangeContext, file: FileInode, leastMs: nu
   const isSpaced = editor.view.rules() >= 14 && revisionOf(file) > 0;
   const costMs = Math.min(maxMs, Math.floor(file.lengthBytes / SPACING_BYTES_PER_MS));
   const spacingMs = isSpaced ? costMs - Math.max(0, timeMs - file.modifiedMs) : 0;
-  const fromMs = timeMs + Math.max(minMs, byLengthMs, spacingMs, leastMs);
+  const fromMs = steadyMsOf(editor.state, timeMs) + Math.max(minMs, byLengthMs, spacingMs, leastMs);
   editor.transaction.put(persistWaitKey({ fileId: file.id, fromMs }), new Uint8Array(0));
   return withEdits(file, { persistFromMs: fromMs });
 }

@@ -6,10 +6,11 @@
 import { formatSize } from "../../common/units.ts";
 import type { DegradedWorker } from "../../common/worker_faults.ts";
 import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_report.ts";
+import type { SkewedMaster } from "./cluster_clock.ts";
 
 /** The same as in conf/alerts.yml. */
 const BACKLOG_AGE_MAX_MS = 600_000;
-const CONFLICTS_SHOWN_MAX = 5;
+const FILES_SHOWN_MAX = 5;
 const SEE_CHANGES = "`fsadmin report changes` lists them, with the reasons";
 const WORKER_REMEDIES = {
   link: "Check that host's link speed, packet loss and CPU",
@@ -22,6 +23,8 @@ export type ClusterCondition = {
   readonly backlog: Backlog;
   readonly hasFailedPersists: boolean;
   readonly conflicts?: readonly string[];
+  /** Paths of unpersisted files on silent workers. */
+  readonly blockersOfDeletes?: readonly string[];
   readonly failedChangeCount: number;
   readonly lostFileCount: number;
   readonly liveWorkerCount: number;
@@ -30,6 +33,7 @@ export type ClusterCondition = {
   readonly lostWorkers: readonly string[];
   readonly lostMasters: readonly string[];
   readonly journalWarnings: readonly string[];
+  readonly skewedMasters?: readonly SkewedMaster[];
 };
 
 const error = (text: string, remedy: string): Problem => ({ severity: "error", text, remedy });
@@ -54,6 +58,7 @@ function* dataProblems({
   backlog,
   hasFailedPersists,
   conflicts = [],
+  blockersOfDeletes = [],
   failedChangeCount,
   lostFileCount,
 }: ClusterCondition) {
@@ -63,7 +68,12 @@ function* dataProblems({
       `${filesAre(lostFileCount)} missing blocks that neither a live worker nor an under store has`,
       "Start the workers that had them",
     );
-  for (const text of conflicts.slice(-CONFLICTS_SHOWN_MAX))
+  for (const path of blockersOfDeletes.slice(-FILES_SHOWN_MAX))
+    yield error(
+      `Deletes of older files fail, since ${path} is not persisted, and a worker with its only copy is silent`,
+      "Start that worker, or remove that file, or delete with `rockpool fs rm -U`",
+    );
+  for (const text of conflicts.slice(-FILES_SHOWN_MAX))
     yield warning(text, "Compare both, and rename or remove the second");
   if (hasFailedPersists)
     yield warning("Some files could not be persisted, and are retried", SEE_CHANGES);
@@ -95,6 +105,14 @@ function workerProblem({ worker, cause, text, isEjected }: DegradedWorker): Prob
   return warning(`Worker ${worker} is ${state}: ${text}`, WORKER_REMEDIES[cause]);
 }
 
+function clockProblem({ master, aheadMs }: SkewedMaster): Problem {
+  const skew = `${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? "ahead of" : "behind"}`;
+  return warning(
+    `The clock of master ${master} is ${skew} the cluster's time`,
+    "Synchronize that host's clock with NTP",
+  );
+}
+
 /** Errors first. */
 export function problemsOf(condition: ClusterCondition): readonly Problem[] {
   return [
@@ -102,5 +120,6 @@ export function problemsOf(condition: ClusterCondition): readonly Problem[] {
     ...condition.stores.flatMap((store) => [...storeProblems(store)]),
     ...dataProblems(condition),
     ...processProblems(condition),
+    ...(condition.skewedMasters ?? []).map(clockProblem),
   ].sort((one, other) => Number(other.severity === "error") - Number(one.severity === "error"));
 }

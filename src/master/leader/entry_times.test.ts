@@ -18,8 +18,11 @@ test("at 20 entries a millisecond the time stays within a second of the clock", 
 
 test("the time goes on while the clock of a new leader is behind", () => {
   const times = new EntryTimes();
-  const given = [1000, 1000, 1001, 5000, 70_000].map((wallMs) => times.next(wallMs, 60_000));
+  const given = [51_000, 51_000, 51_001, 55_000, 70_000].map((wallMs) =>
+    times.next(wallMs, 60_000),
+  );
   assert.deepEqual(given, [60_001, 60_001, 60_002, 60_003, 70_000]);
+  assert.equal(times.next(1000, 70_000), 1000, "but not after the correction of a clock");
 });
 
 test("entries share a time only once all masters apply them so", () => {

@@ -62,7 +62,6 @@ export class ForgottenIds {
   /** How many ids the start skips. */
   #countAfter(lastTimeMs: number, next: number): number {
     const silentMs = this.#parts.world.clock.wallMs() - lastTimeMs;
-    // The journal's time never goes back.
     if (silentMs < -SKEW_MS)
       return next < RANDOM_BELOW ? GAP + (this.#parts.world.random.uint32() % GAP) : 0;
     // A journal in which others have written since this start is the current one.

@@ -5,8 +5,10 @@
  * entry of the journal.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
+import { clusterMs } from "../../world/cluster_time.ts";
 import { loginTokenId } from "../../world/login_token.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { Call, Principal } from "../model/api.ts";
@@ -19,7 +21,7 @@ export type ListedToken = LoginToken & { readonly id: string };
 type Parts = {
   readonly rows: KeyValueReader;
   readonly proposer: Pick<Proposer, "change" | "propose">;
-  readonly clock: Pick<Clock, "wallMs">;
+  readonly clock: Pick<Clock, "wallMs" | "cluster">;
 };
 
 export class LoginTokens {
@@ -76,6 +78,6 @@ export class LoginTokens {
   }
 
   #isOver({ endsMs }: LoginToken): boolean {
-    return endsMs !== null && endsMs <= this.#parts.clock.wallMs();
+    return endsMs !== null && endsMs <= clusterMs(this.#parts.clock);
   }
 }

@@ -12,6 +12,7 @@ import { ENTRY_BYTES_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
+import { clusterMs } from "../../world/cluster_time.ts";
 import type { Clock } from "../../world/ports.ts";
 import { type ApplyResult, check } from "../commands/apply.ts";
 import { firstResult, mayBeForgotten } from "../commands/first_results.ts";
@@ -23,6 +24,7 @@ import type { Call, Principal } from "../model/api.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
 import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
+import { steadyMsOf } from "../model/journal_time.ts";
 import { EntryTimes } from "./entry_times.ts";
 import { failAsLeader } from "./leader_error.ts";
 import { QuotaChecks } from "./quotas/quota_checks.ts";
@@ -167,7 +169,8 @@ export class Proposer {
 
   /** @throws RockpoolError UNKNOWN when an earlier try of the call may have been carried out */
   requireRemembered({ ageMs = 0 }: Call): void {
-    if (!mayBeForgotten(this.#state.store, ageMs, this.#clock.wallMs())) return;
+    const nowMs = steadyMsOf(this.#state.view.state(), clusterMs(this.#clock));
+    if (!mayBeForgotten(this.#state.store, ageMs, nowMs)) return;
     throw new RockpoolError(
       "UNKNOWN",
       `This change was interrupted after ${Math.round(ageMs / 1000)} s, and the masters no longer know whether it was made`,
@@ -217,7 +220,7 @@ export class Proposer {
     operationId: Call["operationId"],
     times: Call["times"],
   ): Promise<DedupeRow> {
-    const timeMs = this.#times.next(this.#clock.wallMs(), this.#state.view.state().lastTimeMs);
+    const timeMs = this.#times.next(clusterMs(this.#clock), this.#state.view.state().lastTimeMs);
     const { user, groups, isSuperuser } = principal;
     const payload = encodeEntry({
       timeMs,

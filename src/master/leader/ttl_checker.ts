@@ -16,6 +16,7 @@ import type { TtlAction } from "../../common/file_facts.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { InvariantError } from "../../common/invariant.ts";
 import type { Path } from "../../common/path.ts";
+import { clusterMs, passedMs } from "../../world/cluster_time.ts";
 import type { Timer } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
@@ -23,6 +24,7 @@ import { removalProblem } from "../commands/expire.ts";
 import { movesStoredFile } from "../commands/posix/handover.ts";
 import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
+import { setsTimeBack } from "../model/journal_time.ts";
 import { descendants, type Listed } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { handoversFor } from "../model/posix/hard_links.ts";
@@ -158,10 +160,11 @@ export class TtlChecker {
       await turns.pause();
       if (signal.aborted) return false;
     }
-    const throughMs = world.clock.wallMs();
-    await waits.end(throughMs, turns.pause);
+    await this.#noteSetBack();
+    await waits.end(turns.pause);
     await writers.expire();
-    if (signal.aborted) return false;
+    const throughMs = passedMs(world.clock);
+    if (signal.aborted || throughMs === null) return false;
     let found: ReturnType<Pending> | null = null;
     const pending: Pending = () => {
       found ??= this.#findPending();
@@ -182,6 +185,15 @@ export class TtlChecker {
       if (signal.aborted) return false;
     }
     return true;
+  }
+
+  /** Delays go on only once the journal knows of a corrected clock, and users may send no entry. */
+  async #noteSetBack(): Promise<void> {
+    const { state, proposer, world } = this.#parts;
+    const { view } = state;
+    if (view.rules() < 15 || view.restoring() !== null) return;
+    if (!setsTimeBack(view.state().lastTimeMs, clusterMs(world.clock))) return;
+    await proposer.propose(SYSTEM, { kind: "noteTime" });
   }
 
   /** Whether the store of an inode takes more changes. */

@@ -406,6 +406,8 @@ const command = union({
   setMedia: [45, struct({ ids: list(inodeId), media: list(text) })],
   /** Ids below this one are not given out any more, since workers may have such blocks. */
   skipIds: [46, struct({ nextContainerId: uint })],
+  /** Does only what every entry does with its time (journal_time.ts). */
+  noteTime: [97, struct({})],
   /** Lets a user log in with the token that has this SHA-256 (login_token.ts). */
   addToken: [
     48,
@@ -559,7 +561,7 @@ export function innerOf(command: Command): Command {
 
 const entry = struct({
   /**
-   * The leader's wall clock, raised where necessary so that it is later than in the entry before.
+   * The time of day (journal_time.ts), as the leader has chosen it (entry_times.ts).
    */
   timeMs: uint,
   operationId: nullable(struct({ high: u64, low: u64 })),

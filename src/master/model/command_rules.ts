@@ -82,6 +82,8 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   yieldName: 14,
   amendFile: 14,
   publishWithAttributes: 14,
+
+  noteTime: 15,
 };
 
 export function minimumRules(command: Command): number {

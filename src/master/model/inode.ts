@@ -399,16 +399,29 @@ export type ApplyValue = ValueOf<typeof applyValue>;
 export const dedupeRow = row(struct({ value: applyValue, intentIds: list(uint) }));
 export type DedupeRow = ReturnType<typeof dedupeRow.decode>;
 
-export const stateRow = row(
-  struct({
-    lastTimeMs: uint,
-    nextIntentId: uint,
-    nextDedupeNumber: uint,
-    refusedIntentCount: uint,
-    clusterId: text,
-  }),
-);
-export type StateRow = ReturnType<typeof stateRow.decode>;
+const stateFields = {
+  /** The time of day of the last entry (journal_time.ts). */
+  lastTimeMs: uint,
+  nextIntentId: uint,
+  nextDedupeNumber: uint,
+  refusedIntentCount: uint,
+  clusterId: text,
+};
+/** The corrections of the time of day: their sum, the earliest result, and the id at the last. */
+const setBack = struct({ totalMs: uint, earliestMs: uint, nextContainerId: uint });
+const stateRowV1 = row(struct(stateFields));
+const stateRowV2 = row(struct({ ...stateFields, setBack }), 2);
+export type StateRow = ReturnType<typeof stateRowV1.decode> & {
+  readonly setBack?: ValueOf<typeof setBack> | undefined;
+};
+/** Version 2 is written only once the time was set back, which needs rules 15. */
+export const stateRow = {
+  encode: (state: StateRow): Uint8Array =>
+    state.setBack === undefined
+      ? stateRowV1.encode(state)
+      : stateRowV2.encode({ ...state, setBack: state.setBack }),
+  decode: (value: Uint8Array): StateRow => (value[0] === 2 ? stateRowV2 : stateRowV1).decode(value),
+};
 export const lengthRow = row(int);
 
 /** See StatePosition. */

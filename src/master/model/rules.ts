@@ -12,7 +12,7 @@
  * | 12 | commands of kinds 56 and up may be in the log, and inodes may have optional fields; a command that changes an under store is held until the store has done so |
  * | 13 | commands of kinds 64 to 66 may be in the log |
  * | 14 | commands of kinds 67 to 69 may be in the log; the uploads of a file that keeps changing are spaced by its length; a sync keeps a bucket's directory that the cluster has emptied |
- * | 15 | new content drops the S3 headers, metadata and tags that describe the old bytes |
+ * | 15 | new content drops the S3 headers, metadata and tags that describe the old bytes; the command of kind 97 may be in the log; an entry whose time is far behind sets the time of day back |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:

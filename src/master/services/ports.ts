@@ -63,6 +63,8 @@ export type MasterFacts = {
 
 /** The masters as one of them knows them. Clients ask often, so this is cheap to compute. */
 export type MasterGroup = {
+  /** The clock of this master's host. */
+  readonly timeMs: number;
   readonly term: number;
   readonly clusterId: string;
   readonly masters: readonly {

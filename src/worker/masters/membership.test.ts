@@ -18,7 +18,10 @@ function world(t: TestContext, masters: Record<string, Master>) {
     const master = masters[host];
     if (master === undefined) throw new RockpoolError("UNAVAILABLE", "down");
     const { self, members, clusterId = "one" } = master;
-    return { clusterId, masters: [...members].map((host) => ({ host, port: 1, isSelf: host === self })) };
+    return {
+      clusterId,
+      masters: [...members].map((host) => ({ host, port: 1, isSelf: host === self })),
+    };
   };
   const start = async (configured: string) => {
     let [followed, wake] = ["", () => {}];
@@ -34,7 +37,10 @@ function world(t: TestContext, masters: Record<string, Master>) {
         soon: (callback) => callback(),
       },
       onMasters(all) {
-        followed = all.map(({ host }) => host).sort().join("");
+        followed = all
+          .map(({ host }) => host)
+          .sort()
+          .join("");
       },
     });
     t.after(() => membership.close());

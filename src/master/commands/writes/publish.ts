@@ -14,6 +14,7 @@ import { xattrForNewContent } from "../../model/edits/content_attributes.ts";
 import { type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
 import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
 import type { StoreAction } from "../../model/intent.ts";
+import { steadyMsOf } from "../../model/journal_time.ts";
 import { type Lease, openFileOf, removeLease, stagingPathsOf } from "../../model/lease.ts";
 import { nodeIdOf, succeeding } from "../../model/node_index.ts";
 import { checkOwner } from "../../model/permissions.ts";
@@ -207,7 +208,8 @@ export function publishFile(
   }
   if (otherNames.length > 0) renewNames(context, editor.view.currentId(file.id), otherNames);
   if (persistWaitMs > 0) {
-    const fromMs = Math.min(timeMs + persistWaitMs, Number.MAX_SAFE_INTEGER);
+    const nowMs = steadyMsOf(editor.state, timeMs);
+    const fromMs = Math.min(nowMs + persistWaitMs, Number.MAX_SAFE_INTEGER);
     persistLater(context, { kind: "persistLater", fileId: file.id, fromMs, isDue: false });
   }
   return { value: { kind: "inode", id: file.id }, intentIds: [] };

@@ -138,7 +138,10 @@ export class ClientWrites {
   async #findInheritedFiles(): Promise<Set<InodeId>> {
     const fileIds = new Set<InodeId>();
     for await (const files of pendingFiles(this.#parts.state, this.#parts.pause))
-      for (const { id, modifiedMs } of files) if (modifiedMs <= this.#inheritedMs) fileIds.add(id);
+      for (const { id, modifiedMs } of files) {
+        const isDatedAhead = modifiedMs > this.#journalMs(); // by a clock that was corrected since
+        if (modifiedMs <= this.#inheritedMs || isDatedAhead) fileIds.add(id);
+      }
     return fileIds;
   }
 

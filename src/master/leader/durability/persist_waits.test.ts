@@ -11,10 +11,11 @@ test("end() lets other work run between many files that must wait on", async () 
   const proposer = new Proposer(journal, state, world.clock);
   const waits = new PersistWaits({ state, proposer, world });
   await Promise.all(Array.from({ length: 300 }, (_, delayMs) => waits.begin(id, delayMs)));
+  world.pass(600_000);
   let pauseCount = 0;
   const end = async () => {
     pauseCount = 0;
-    await waits.end(world.clock.wallMs() + 600_000, async () => {
+    await waits.end(async () => {
       pauseCount += 1;
       world.pass(10);
     });

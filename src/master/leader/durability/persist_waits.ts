@@ -9,8 +9,10 @@
  */
 
 import type { InodeId } from "../../../common/ids.ts";
+import { clusterMs } from "../../../world/cluster_time.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import { isSetAside } from "../../model/inode.ts";
+import { steadyMsOf } from "../../model/journal_time.ts";
 import { type PersistWait, waitsThrough } from "../../model/persist_wait_index.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -40,8 +42,8 @@ export class PersistWaits {
 
   /** Persists a file after a delay, once it is complete. Returns when this is journaled. */
   async begin(fileId: InodeId, waitMs: number): Promise<void> {
-    const { proposer, world } = this.#parts;
-    const fromMs = Math.min(world.clock.wallMs() + waitMs, MOMENT_MAX);
+    const { proposer } = this.#parts;
+    const fromMs = Math.min(this.#steadyMs() + waitMs, MOMENT_MAX);
     await proposer.propose(SYSTEM, { kind: "persistLater", fileId, fromMs, isDue: false });
   }
 
@@ -49,8 +51,9 @@ export class PersistWaits {
    * Queues the files whose delay has ended.
    * @param pause lets other work run: there may be many files that cannot enter the queue yet
    */
-  async end(throughMs: number, pause: () => Promise<void>): Promise<void> {
+  async end(pause: () => Promise<void>): Promise<void> {
     const { state, proposer, world } = this.#parts;
+    const throughMs = this.#steadyMs();
     const begunMs = world.clock.monotonicMs();
     const isWhole = begunMs >= this.#wholeAtMs;
     const recentMs = Math.max(0, this.#lookedThroughMs - RECENT_MS);
@@ -67,6 +70,11 @@ export class PersistWaits {
     this.#lookedThroughMs = throughMs;
     const nowMs = world.clock.monotonicMs();
     if (isWhole) this.#wholeAtMs = nowMs + Math.min(REST_MAX_MS, REST_FACTOR * (nowMs - begunMs));
+  }
+
+  #steadyMs(): number {
+    const { state, world } = this.#parts;
+    return steadyMsOf(state.view.state(), clusterMs(world.clock));
   }
 
   /**

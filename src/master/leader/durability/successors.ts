@@ -12,11 +12,13 @@
  *   made.
  * @module
  */
+
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
+import { earliestAfterCreation } from "../../model/journal_time.ts";
 import { subtree } from "../../model/listing.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
@@ -110,7 +112,7 @@ async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promis
     for (const { inode } of batch) {
       if (inode.kind !== "file" || !isStored(inode)) continue;
       if (inode.replaces.length > 0) return 0; // the age of the stored version is unknown
-      oldestMs = Math.min(oldestMs, inode.createdMs);
+      oldestMs = Math.min(oldestMs, earliestAfterCreation(view.state(), inode));
     }
   return oldestMs;
 }

@@ -48,9 +48,9 @@ export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void
 }
 
 /** A TTL spares objects that others have written again with the same bytes. */
-async function expiryLimits({ store, view, isExpiry }: Attempt, { ufsPath }: Delete) {
+async function expiryLimits({ store, view, isExpiry, skewMs }: Attempt, { ufsPath }: Delete) {
   if (isExpiry !== true || !hasDigests(ufsPath)) return undefined;
-  const offsetMs = await clockOffsetOf(store);
+  const offsetMs = await clockOffsetOf(store, skewMs);
   return (file: Inode | null) => storedUntilMs(view, file, offsetMs);
 }
 
@@ -71,8 +71,8 @@ async function deleteEmpty(attempt: Attempt, path: string): Promise<void> {
 }
 
 /** A file below a path that was changed or has arrived since the intent; null for none. */
-async function findNewer({ store, madeMs }: Attempt, path: string): Promise<string | null> {
-  const sinceMs = madeMs + (await clockOffsetOf(store));
+async function findNewer({ store, madeMs, skewMs }: Attempt, path: string): Promise<string | null> {
+  const sinceMs = madeMs + (await clockOffsetOf(store, skewMs));
   const directories = [path];
   for (let at = directories.pop(); at !== undefined; at = directories.pop())
     for (const { name, isDirectory, lastModifiedMs } of (await store.list(at)) ?? []) {

@@ -51,6 +51,8 @@ export type Attempt = {
   readonly isInDoubt?: boolean;
   /** When the intent was journaled. */
   readonly madeMs: number;
+  /** How far this host's clock is ahead of the journal's. Default: 0. */
+  readonly skewMs?: number;
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
   readonly isPlaceKnown?: UfsChange["isPlaceKnown"];
   /** The staged object of a file, which is not in the journal, if this leader has received it. */

@@ -165,7 +165,7 @@ async function olderAt(attempt: Attempt, ufsPath: string) {
   if (found === null || found.isDirectory) return [];
   if (
     attempt.mayBeDone &&
-    found.lastModifiedMs > attempt.madeMs + (await clockOffsetOf(attempt.store))
+    found.lastModifiedMs > attempt.madeMs + (await clockOffsetOf(attempt.store, attempt.skewMs))
   )
     return [];
   return [{ ufsFingerprint: found.fingerprint, lengthBytes: found.lengthBytes }];

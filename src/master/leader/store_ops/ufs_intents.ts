@@ -17,6 +17,7 @@ import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { PUT_LEASE_MS } from "../../../common/staging.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
+import { skewMsOf } from "../../../world/cluster_time.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
@@ -468,7 +469,7 @@ export class UfsIntents {
   }
 
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
-    const { proposer, state, ufs, stagedOf } = this.#parts;
+    const { proposer, state, ufs, stagedOf, world } = this.#parts;
     const { signal } = this.#leadership;
     const { id, mayBeDone, isWithdrawable } = pending;
     let changeCount = 0;
@@ -490,6 +491,7 @@ export class UfsIntents {
       confirm,
       mayBeDone,
       madeMs: row.madeMs,
+      skewMs: skewMsOf(world.clock),
       isInDoubt: row.held !== undefined && !pending.isWithdrawable,
       isByUser: row.held?.isExpiry === false,
       isExpiry: row.held?.isExpiry === true,

@@ -7,6 +7,7 @@ import { RockpoolError } from "../../../common/errors.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
+import { clusterMs } from "../../../world/cluster_time.ts";
 import { hasRoomFor } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
@@ -49,7 +50,7 @@ export class StoreDirectory {
   factOf(status: UfsStatus): UfsFact | null {
     const { blockSizeBytes, world } = this.#parts;
     if (!hasRoomFor(this.path, status.name)) return null;
-    return factOf(status, this.#mount, { blockSizeBytes, nowMs: world.clock.wallMs() });
+    return factOf(status, this.#mount, { blockSizeBytes, nowMs: clusterMs(world.clock) });
   }
 
   /**

@@ -8,11 +8,13 @@
  * journaled lease.
  * @module
  */
+
 import { ignoring, isRockpoolError } from "../../../common/errors.ts";
 import { fileIdOf, type InodeId, usableContainerId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { nameOf, parentOf } from "../../../common/path.ts";
 import { stagingPathIn } from "../../../common/staging.ts";
+import { clusterMs } from "../../../world/cluster_time.ts";
 import type { Timer } from "../../../world/ports.ts";
 import { fileInodeIn } from "../../commands/create.ts";
 import type { Call } from "../../model/api.ts";
@@ -138,7 +140,7 @@ export class LazyLeases {
     const { state, world } = this.#parts;
     const { principal } = call;
     const { path } = open.file;
-    const creator = { principal, timeMs: world.clock.wallMs() };
+    const creator = { principal, timeMs: clusterMs(world.clock) };
     const file = fileInodeIn(creator, parent, { id: fileId, name: nameOf(path) }, open.file);
     const { holder, writeType, placement, stagingKey: key } = open;
     const ufsPath = () =>

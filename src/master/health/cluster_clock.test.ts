@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ClusterClock } from "./cluster_clock.ts";
+import { problemsOf } from "./problems.ts";
+
+const NOW_MS = 1_800_000_000_000;
+const HOUR_MS = 3_600_000;
+
+/** @param errorsMs of the other masters' clocks; null: it does not tell its time */
+function setUp(...errorsMs: (number | null)[]) {
+  const host = { errorMs: 0, passedMs: 0 };
+  const trueMs = () => NOW_MS + host.passedMs;
+  const clock = new ClusterClock({
+    monotonicMs: () => host.passedMs,
+    wallMs: () => trueMs() + host.errorMs,
+  });
+  const compare = () =>
+    clock.compare(Object.keys(errorsMs), async (master) => {
+      const errorMs = errorsMs[Number(master)] ?? null;
+      return errorMs === null ? null : trueMs() + errorMs;
+    });
+  return { clock, host, compare, errorsMs };
+}
+
+for (const stepMs of [8 * HOUR_MS, -8 * HOUR_MS])
+  test(`a step of the own clock by ${stepMs} ms is outvoted at once, and reported`, async () => {
+    const { clock, host, compare } = setUp(0, 0);
+    assert.equal(clock.passedMs(), null);
+    await compare();
+    host.errorMs = stepMs;
+    assert.deepEqual([clock.nowMs(), clock.passedMs()], [NOW_MS, null]);
+    await compare();
+    assert.equal(clock.passedMs(), NOW_MS);
+    const skewedMasters = clock.skewed("m1:19998");
+    const [problem] = problemsOf({
+      ...{ skewedMasters, stores: [], backlog: { fileCount: 0, bytes: 0, oldestAgeMs: 0 } },
+      ...{ hasFailedPersists: false, failedChangeCount: 0, lostFileCount: 0, liveWorkerCount: 1 },
+      ...{ lostWorkers: [], lostMasters: [], journalWarnings: [] },
+    });
+    assert.match(problem?.text ?? "", /master m1:19998 is 28800 s (ahead of|behind) the cluster's/);
+    host.errorMs = 0;
+    assert.deepEqual(clock.skewed("m1:19998"), []);
+  });
+
+test("without a majority, a time has passed only by the earlier clock", async () => {
+  const { clock, host, compare } = setUp(0, null);
+  host.errorMs = HOUR_MS;
+  await compare();
+  assert.deepEqual([clock.nowMs(), clock.passedMs()], [NOW_MS + HOUR_MS, NOW_MS]);
+});
+
+test("a small skew changes nothing, and a master that is down keeps its vote for a while", async () => {
+  const { clock, host, compare, errorsMs } = setUp(900, 700);
+  await compare();
+  assert.deepEqual([clock.nowMs(), clock.passedMs(), clock.skewed("")], [NOW_MS, NOW_MS, []]);
+  errorsMs.fill(null);
+  host.errorMs = HOUR_MS;
+  await compare();
+  assert.equal(clock.nowMs(), NOW_MS + 900);
+  host.passedMs = 2 * HOUR_MS;
+  await compare();
+  assert.equal(clock.nowMs(), NOW_MS + 3 * HOUR_MS);
+});

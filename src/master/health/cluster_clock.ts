@@ -1,0 +1,98 @@
+/**
+ * The time of day on which most masters agree.
+ *
+ * Readings of the other masters' clocks are kept relative to the monotonic clock, so a step of this
+ * host's clock shows at once. A master uses its own clock unless the median of all differs by more
+ * than {@link SKEW_MAX_MS}.
+ * @module
+ */
+import type { Clock, ClusterTime } from "../../world/ports.ts";
+
+const SKEW_MAX_MS = 2000;
+/** A master that is down keeps its vote for so long. Clocks drift by less than a second in it. */
+const READING_KEPT_MS = 3_600_000;
+
+export type SkewedMaster = { readonly master: string; readonly aheadMs: number };
+
+/** `originMs` is the time of day at which this host's monotonic clock was zero. */
+type Reading = { readonly originMs: number; readonly atMs: number };
+
+export class ClusterClock implements ClusterTime {
+  readonly #host: Clock;
+  readonly #readings = new Map<string, Reading>();
+  /** The origin by this host's clock when the others were last asked; null before that. */
+  #comparedOriginMs: number | null = null;
+
+  constructor(host: Clock) {
+    this.#host = host;
+  }
+
+  nowMs(): number {
+    const wallMs = this.#host.wallMs();
+    if (this.#readings.size === 0) return wallMs;
+    const [lowMs, highMs] = this.#medians(wallMs);
+    return unlessSkewed(wallMs, Math.min(Math.max(wallMs, lowMs), highMs));
+  }
+
+  passedMs(): number | null {
+    if (this.needsComparison) return null;
+    const wallMs = this.#host.wallMs();
+    return unlessSkewed(wallMs, this.#medians(wallMs)[0]);
+  }
+
+  /** True before the first comparison, and after this host's clock has stepped. */
+  get needsComparison(): boolean {
+    const originMs = this.#comparedOriginMs;
+    return originMs === null || Math.abs(this.#ownOriginMs() - originMs) > SKEW_MAX_MS;
+  }
+
+  /**
+   * Reads the clocks of the other masters, and forgets those of former ones.
+   * @param read resolves to null for a master that does not tell its time
+   */
+  async compare(
+    masters: readonly string[],
+    read: (master: string) => Promise<number | null>,
+  ): Promise<void> {
+    const originMs = this.#ownOriginMs();
+    await Promise.all(masters.map((master) => this.#read(master, read)));
+    const oldestMs = this.#host.monotonicMs() - READING_KEPT_MS;
+    for (const [master, { atMs }] of this.#readings)
+      if (atMs < oldestMs || !masters.includes(master)) this.#readings.delete(master);
+    this.#comparedOriginMs = originMs;
+  }
+
+  /** The masters whose clocks differ from the cluster's time. @param self this master's name */
+  skewed(self: string): readonly SkewedMaster[] {
+    const originMs = this.nowMs() - this.#host.monotonicMs();
+    return [[self, { originMs: this.#ownOriginMs() }] as const, ...this.#readings]
+      .map(([master, reading]) => ({ master, aheadMs: Math.round(reading.originMs - originMs) }))
+      .filter(({ aheadMs }) => Math.abs(aheadMs) > SKEW_MAX_MS);
+  }
+
+  async #read(master: string, read: (master: string) => Promise<number | null>): Promise<void> {
+    const askedMs = this.#host.monotonicMs();
+    const timeMs = await read(master);
+    const atMs = this.#host.monotonicMs();
+    // The error of a reading is up to half of its round trip.
+    if (timeMs !== null && atMs - askedMs <= SKEW_MAX_MS)
+      this.#readings.set(master, { originMs: timeMs - (askedMs + atMs) / 2, atMs });
+  }
+
+  #ownOriginMs(): number {
+    return this.#host.wallMs() - this.#host.monotonicMs();
+  }
+
+  /** The lower and the upper median of all clocks, which differ for an even number. */
+  #medians(wallMs: number): readonly [number, number] {
+    const nowMs = this.#host.monotonicMs();
+    const times = [wallMs];
+    for (const { originMs } of this.#readings.values()) times.push(Math.round(originMs + nowMs));
+    times.sort((one, other) => one - other);
+    return [times[(times.length - 1) >> 1] ?? wallMs, times[times.length >> 1] ?? wallMs];
+  }
+}
+
+function unlessSkewed(ownMs: number, agreedMs: number): number {
+  return Math.abs(ownMs - agreedMs) > SKEW_MAX_MS ? agreedMs : ownMs;
+}
