@@ -320,4 +320,22 @@ export const PLANTED_BUGS = [
     find: "this.#proveAgain.bind(this, login)",
     replace: "() => {}",
   },
+  {
+    name: "timeNeverGoesBack",
+    fix: "3aca71e7",
+    plot: "surroundings",
+    seed: 1,
+    file: "src/master/commands/apply.ts",
+    find: "maySetBack && rules >= 15",
+    replace: "false",
+  },
+  {
+    name: "ttlByOwnClock",
+    fix: "3aca71e7",
+    plot: "surroundings",
+    seed: 1,
+    file: "src/master/leader/ttl_checker.ts",
+    find: "passedMs(world.clock)",
+    replace: "world.clock.wallMs()",
+  },
 ];

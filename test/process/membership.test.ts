@@ -248,7 +248,14 @@ test("all three masters are replaced under load, and nothing else is restarted",
       await run(cluster, "quorum", "elect", "--address", cluster.journalAddress(number + 3));
       const before = count;
       await cluster.until("the load goes on", () => count > before + 1);
-      await run(cluster, "journal", "quorum", "remove", "--address", cluster.journalAddress(number));
+      await run(
+        cluster,
+        "journal",
+        "quorum",
+        "remove",
+        "--address",
+        cluster.journalAddress(number),
+      );
       await untilEnded(cluster, number);
     }
   };

@@ -48,6 +48,19 @@ type Program = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
 const hosts = (kind: string, count: number) =>
   Array.from({ length: count }, (_, at) => `${kind}${at + 1}`);
 
+function slowLookups(durationMs: number): void {
+  machine().lookupMs = durationMs;
+  setTimeout(() => (machine().lookupMs = 0), durationMs);
+}
+
+/** Only one clock is wrong at a time. */
+function stepClock(host: string, durationMs: number): void {
+  const { clockErrorsMs, timing } = machine();
+  if (clockErrorsMs.size > 0) return;
+  clockErrorsMs.set(host, timing.pick([8, -8]) * 3_600_000);
+  setTimeout(() => clockErrorsMs.delete(host), durationMs);
+}
+
 function refuseLink(): never {
   throw systemError("ENOTSUP");
 }
@@ -259,6 +272,19 @@ export class SimulatedCluster implements Target {
     this.#nemesis.onChange = listener;
   }
 
+  get #leader(): Daemon {
+    return this.#masters.reduce((a, b) => (b.electedMs > a.electedMs ? b : a));
+  }
+
+  get leaderHost(): string {
+    return this.#leader.process.name;
+  }
+
+  /** Those of masters and workers. */
+  get hosts(): readonly string[] {
+    return [...this.#masters, ...this.#workers].map(({ process }) => process.name);
+  }
+
   get workerProcesses() {
     return this.#workers.map(({ process }) => process);
   }
@@ -299,7 +325,12 @@ export class SimulatedCluster implements Target {
 
   #hit({ kind, durationMs }: Fault): void {
     const { scheduler, timing } = machine();
-    const leader = this.#masters.reduce((a, b) => (b.electedMs > a.electedMs ? b : a));
+    const leader = this.#leader;
+    if (kind === "slowLookups") slowLookups(durationMs);
+    if (kind === "stepClock") {
+      const masters = this.#masters.length > 1 ? [leader, leader, ...this.#masters] : [];
+      stepClock(timing.pick([...masters, ...this.#workers]).process.name, durationMs);
+    }
     if (kind === "upgrade") {
       offerRules("newest");
       for (const master of this.#masters) master.restart(durationMs);

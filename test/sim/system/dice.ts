@@ -76,6 +76,8 @@ const FAULTS: Weights<FaultKind> = {
   pauseClient: 1,
   isolateLeader: 2,
   fullCache: 4,
+  slowLookups: 2,
+  stepClock: 3,
 };
 
 /** A few faults outlast the timeouts of calls, or those of leases. */
@@ -121,7 +123,7 @@ export class Dice extends SimRandom {
     const on = this.weighted({
       change: 4,
       request: 2,
-      ms: /Leader|Worker|Client|Cache/.test(kind) ? 4 : 0,
+      ms: /Leader|Worker|Client|Cache|Lookups|Clock/.test(kind) ? 4 : 0,
     });
     const nth = 1 + this.below({ change: this.pick([2, 6]), request: 15, ms: 80 }[on]);
     const durationMs = this.pick([1, 100, 100, 100, 2000, 2000, 6000]);

@@ -99,7 +99,7 @@ export class Nemesis {
     const { kind, durationMs } = fault;
     machine().scheduler.note(`FAULT ${kind} for ${durationMs} ms`);
     this.#struck.push(kind);
-    if (/slow|lateRequest|(pause|isolate)Leader/.test(kind)) this.#windows.stalled(durationMs);
+    if (/slowRe|lateRequest|(pause|isolate)Leader/.test(kind)) this.#windows.stalled(durationMs);
     const untilMs = performance.now() + (/lost|reset|fullCache/.test(kind) ? 0 : durationMs);
     this.#spans.push({ fromMs: performance.now(), toMs: untilMs + recoveryMsOf(kind) });
     this.#untilMs.set(kind, Math.max(untilMs, this.#untilMs.get(kind) ?? 0));

@@ -63,6 +63,10 @@ export type FaultKind =
   | "isolateLeader"
   /** Another writer takes all space that the workers can free, and then gives up. */
   | "fullCache"
+  /** Each name lookup takes as long as the fault lasts. */
+  | "slowLookups"
+  /** The wall clock of a worker, or of one of several masters, is hours ahead or behind. */
+  | "stepClock"
   /** The client is that of the round's first task. */
   | `${"kill" | "pause" | "reset"}${"Leader" | "Worker" | "Client"}`
   /** The masters have followed the last release's rules so far, and restart with the present ones. */

@@ -41,6 +41,8 @@ function reaches(fault: string, { fromMs, toMs }: Span, call: Call): boolean {
   if (/rejection|fullStore/.test(kind)) return isChange(call);
   if (toMs - fromMs > MASKED_MS) return true;
   if (kind.startsWith("slow")) return false;
+  // Signatures of the S3 API are valid for 15 minutes.
+  if (kind === "stepClock") return call.actor === "s3";
   // The S3 API runs in a worker.
   if (kind.endsWith("Worker")) return writesData(call) || call.actor === "s3";
   return kind.endsWith("Leader") ? writesData(call) : true;

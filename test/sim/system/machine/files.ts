@@ -7,7 +7,7 @@
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { machine } from "./machine.ts";
-import { EPOCH_MS } from "./time.ts";
+import { EPOCH_MS, trueNowMs } from "./time.ts";
 
 type Call = (...values: unknown[]) => unknown;
 
@@ -40,7 +40,7 @@ function remotePaths(values: readonly unknown[]): string[] {
 /** The kernel's timestamps are real. Files get virtual ones when written; others are hidden. */
 function withVirtualTimes(result: unknown): unknown {
   if (!(result instanceof fs.Stats)) return result;
-  const mtimeMs = result.mtimeMs > Date.now() + 1 ? EPOCH_MS : result.mtimeMs;
+  const mtimeMs = result.mtimeMs > trueNowMs() + 1 ? EPOCH_MS : result.mtimeMs;
   return Object.assign(result, { mtimeMs, ctimeMs: mtimeMs });
 }
 
@@ -73,7 +73,7 @@ async function open(...how: unknown[]) {
     read: async (...values: unknown[]) => ({ bytesRead: await bound("read")(...values) }),
     async write(...values: unknown[]) {
       const bytesWritten = await bound("write")(...values);
-      fs.futimesSync(fd, 0, Date.now() / 1000);
+      fs.futimesSync(fd, 0, trueNowMs() / 1000);
       return { bytesWritten };
     },
     chmod: bound("fchmod"),

@@ -47,6 +47,8 @@ export class Machine {
   timing: SimRandom;
   /** The time that a name lookup takes. */
   lookupMs = 0;
+  /** How far the wall clocks of hosts are ahead. */
+  readonly clockErrorsMs = new Map<string, number>();
   #skippedMs = 0;
 
   constructor(seed: number) {

@@ -10,6 +10,8 @@ import { machine } from "./machine.ts";
 export const EPOCH_MS = 1_750_000_000_000;
 const IMMEDIATE_MS = 0.002;
 
+export const trueNowMs = () => Math.floor(EPOCH_MS + performance.now());
+
 type Callback = (...values: unknown[]) => void;
 
 class Timer {
@@ -81,7 +83,7 @@ export function virtualizeTime(): void {
     setImmediate: (value: unknown) => sleep(IMMEDIATE_MS, value),
   });
   performance.now = () => machine().scheduler.nowMs;
-  Date.now = () => Math.floor(EPOCH_MS + performance.now());
+  Date.now = () => trueNowMs() + (machine().clockErrorsMs.get(machine().current.name) ?? 0);
   AbortSignal.timeout = (delayMs) => {
     const controller = new AbortController();
     setTimeout(() => controller.abort(new DOMException("Timed out", "TimeoutError")), delayMs);

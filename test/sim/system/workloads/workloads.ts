@@ -26,6 +26,7 @@ import { Outliers } from "./outliers.ts";
 import { Permissions } from "./permissions.ts";
 import { pressure } from "./pressure.ts";
 import { Recovery } from "./recovery.ts";
+import { Surroundings } from "./surroundings.ts";
 import type { Context, Workload } from "./workload.ts";
 import { WriteBack } from "./write_back.ts";
 
@@ -71,6 +72,7 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
     create: (context) => new Checkpoints(context),
     needs: { mountWriteType: "ASYNC_THROUGH" },
   },
+  surroundings: { stepCount: 2, create: (context) => new Surroundings(context) },
   outliers: {
     stepCount: 2,
     create: (context) => new Outliers(context),
@@ -88,10 +90,11 @@ const IDLE_MS = 16 * MINUTE_MS;
 const SHOWN_STEPS = 12;
 
 /** Freshness has the most mechanisms to check, and the most settings. */
-const TURNS = [...Object.keys(WORKLOADS), "freshness"];
+const TURNS = [...Object.keys(WORKLOADS).filter((name) => name !== "surroundings"), "freshness"];
 
-/** Every third seed plays rounds. The others take the workloads in turn. */
+/** Every third seed plays rounds, or now and then `surroundings`. The others take turns. */
 function nameOf(seed: number): string | undefined {
+  if (seed % 33 === 1) return "surroundings";
   return seed % 3 === 1 ? undefined : TURNS[Math.floor((2 * seed) / 3) % TURNS.length];
 }
 
