@@ -61,7 +61,7 @@ const CHECK_WORKERS_MS_MAX = 1000;
 const METADATA_PROVEN_MS = 30_000;
 /** Starts and stops the leader's background work with leadership. */
 function followLeadership(
-  { journal, persists, copies, loadJobs, rules }: MasterParts,
+  { journal, persists, copies, loadJobs, rules, clock }: MasterParts,
   { configuration, telemetry }: DaemonContext,
 ): void {
   journal.onLeadership((event) => {
@@ -70,6 +70,7 @@ function followLeadership(
         term: event.term,
         tookMs: Math.round(event.tookMs),
       });
+      clock.doubt();
       persists.start();
       copies.start();
       loadJobs.start();

@@ -61,3 +61,15 @@ test("a small skew changes nothing, and a master that is down keeps its vote for
   await compare();
   assert.equal(clock.nowMs(), NOW_MS + 3 * HOUR_MS);
 });
+
+test("a new leader that has started before the others ends no TTL until it has asked them", async () => {
+  const { clock, host, compare, errorsMs } = setUp(null, null);
+  host.errorMs = HOUR_MS;
+  await compare();
+  errorsMs.fill(0);
+  host.passedMs = 1000;
+  clock.doubt();
+  assert.equal(clock.passedMs(), null);
+  await compare();
+  assert.equal(clock.passedMs(), NOW_MS + 1000);
+});

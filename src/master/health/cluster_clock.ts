@@ -20,8 +20,9 @@ type Reading = { readonly originMs: number; readonly atMs: number };
 export class ClusterClock implements ClusterTime {
   readonly #host: Clock;
   readonly #readings = new Map<string, Reading>();
-  /** The origin by this host's clock when the others were last asked; null before that. */
-  #comparedOriginMs: number | null = null;
+  /** When the others were last asked, and the origin by this host's clock then. */
+  #compared: Reading | null = null;
+  #doubtedMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: Clock) {
     this.#host = host;
@@ -40,10 +41,16 @@ export class ClusterClock implements ClusterTime {
     return unlessSkewed(wallMs, this.#medians(wallMs)[0]);
   }
 
-  /** True before the first comparison, and after this host's clock has stepped. */
+  /** True before the first comparison, after `doubt`, and after this host's clock has stepped. */
   get needsComparison(): boolean {
-    const originMs = this.#comparedOriginMs;
-    return originMs === null || Math.abs(this.#ownOriginMs() - originMs) > SKEW_MAX_MS;
+    const compared = this.#compared;
+    if (compared === null || compared.atMs < this.#doubtedMs) return true;
+    return Math.abs(this.#ownOriginMs() - compared.originMs) > SKEW_MAX_MS;
+  }
+
+  /** Call on a new leader: its voters may have been down at the last comparison. */
+  doubt(): void {
+    this.#doubtedMs = this.#host.monotonicMs();
   }
 
   /**
@@ -54,12 +61,12 @@ export class ClusterClock implements ClusterTime {
     masters: readonly string[],
     read: (master: string) => Promise<number | null>,
   ): Promise<void> {
-    const originMs = this.#ownOriginMs();
+    const compared = { originMs: this.#ownOriginMs(), atMs: this.#host.monotonicMs() };
     await Promise.all(masters.map((master) => this.#read(master, read)));
     const oldestMs = this.#host.monotonicMs() - READING_KEPT_MS;
     for (const [master, { atMs }] of this.#readings)
       if (atMs < oldestMs || !masters.includes(master)) this.#readings.delete(master);
-    this.#comparedOriginMs = originMs;
+    this.#compared = compared;
   }
 
   /** The masters whose clocks differ from the cluster's time. @param self this master's name */
@@ -71,12 +78,17 @@ export class ClusterClock implements ClusterTime {
   }
 
   async #read(master: string, read: (master: string) => Promise<number | null>): Promise<void> {
-    const askedMs = this.#host.monotonicMs();
-    const timeMs = await read(master);
-    const atMs = this.#host.monotonicMs();
-    // The error of a reading is up to half of its round trip.
-    if (timeMs !== null && atMs - askedMs <= SKEW_MAX_MS)
+    // The first attempt may include a slow lookup.
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const askedMs = this.#host.monotonicMs();
+      const timeMs = await read(master);
+      const atMs = this.#host.monotonicMs();
+      if (timeMs === null) return;
+      // The error of a reading is up to half of its round trip.
+      if (atMs - askedMs > SKEW_MAX_MS) continue;
       this.#readings.set(master, { originMs: timeMs - (askedMs + atMs) / 2, atMs });
+      return;
+    }
   }
 
   #ownOriginMs(): number {

@@ -79,7 +79,9 @@ export class ClockExchange {
   async #read(master: string, { clusterId }: MasterGroup): Promise<number | null> {
     const asked = this.#channels.get(master)?.unary(MasterRole.methods.GetRole, {}, CALL);
     const role = await asked?.catch(ignoring());
-    return role?.clusterId === clusterId ? (role.timeMs ?? null) : null;
+    // A master that is starting does not know its cluster yet.
+    const isForeign = Boolean(clusterId && role?.clusterId) && role?.clusterId !== clusterId;
+    return isForeign ? null : (role?.timeMs ?? null);
   }
 
   #report(): void {
