@@ -18,6 +18,9 @@ const STEPS_MS = [60_000, 8 * HOUR_MS, 400 * DAY_MS];
 const DATE_ERROR_MAX_MS = 3000;
 /** After it, every master has read the clocks of the others. */
 const COMPARED_MS = 6000;
+const STEP_NOTICED_MS = 1000;
+
+const isMaster = (host: string) => host.startsWith("master");
 
 export class Surroundings implements Workload {
   readonly steps: Steps = {
@@ -37,8 +40,17 @@ export class Surroundings implements Workload {
 
   async start(): Promise<void> {}
 
-  finish(): Promise<void> {
-    return this.#writeAndAppend(true);
+  /** All masters follow a wrong time server, so the journal gets its time. */
+  async finish(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const { clockErrorsMs } = machine();
+    const aheadMs = dice.pick(STEPS_MS);
+    for (const host of cluster.hosts) if (isMaster(host)) clockErrorsMs.set(host, aheadMs);
+    await sleep(STEP_NOTICED_MS);
+    const pending = await this.#write({ persistWaitMs: 3000 });
+    clockErrorsMs.clear();
+    await this.#untilPersisted(pending);
+    await this.#writeAndAppend(true);
   }
 
   async #slowLookups(): Promise<void> {
@@ -55,8 +67,7 @@ export class Surroundings implements Workload {
     const { cluster, dice, note } = this.#context;
     const host = dice.chance(0.6) ? cluster.leaderHost : dice.pick(cluster.hosts);
     const aheadMs = dice.pick(STEPS_MS) * dice.pick([1, 1, -1]);
-    const isMaster = host.startsWith("master");
-    const isOutvoted = !isMaster || dice.setup.masters > 1;
+    const isOutvoted = !isMaster(host) || dice.setup.masters > 1;
     note(host, aheadMs);
     await sleep(COMPARED_MS);
     const expiring = isOutvoted ? await this.#write({ ttlMs: HOUR_MS }) : null;
@@ -64,7 +75,8 @@ export class Surroundings implements Workload {
     machine().clockErrorsMs.set(host, aheadMs);
     await this.#writeAndAppend(isOutvoted);
     if (isOutvoted && dice.chance(0.4)) await withFault(this.#context, ["killLeader"]);
-    if (isMaster && isOutvoted) await eventually("it is reported", () => this.#isReported(host));
+    if (isMaster(host) && isOutvoted)
+      await eventually("it is reported", () => this.#isReported(host));
     const pending = await this.#write({ persistWaitMs: 3000 });
     machine().clockErrorsMs.delete(host);
     for (const path of [delayed, pending]) await this.#untilPersisted(path);
