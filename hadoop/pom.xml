@@ -27,5 +27,14 @@
   </dependencies>
   <build>
     <finalName>rockpool-hadoop</finalName>
+    <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <configuration>
+          <excludes><exclude>rockpool/build/**</exclude></excludes>
+        </configuration>
+      </plugin>
+    </plugins>
   </build>
 </project>

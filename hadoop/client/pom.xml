@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- `mvn -f hadoop/client/pom.xml package` makes hadoop/client/target/alluxio-2.9.4-client.jar: Alluxio's own client, unmodified, in one jar for Spark, Flink
-     and Hive, with Rockpool's classes for TLS, failover and the stores' own schemes. Its libraries have names of their own in it, since each engine brings other versions of them. Alluxio published such a jar for other
+<!-- `mvn -f hadoop/client/pom.xml package` makes hadoop/client/target/alluxio-2.9.4-client.jar: Alluxio's own client in one jar for Spark, Flink
+     and Hive, unmodified but for one call (PatchAlluxio.java), with Rockpool's classes for TLS, failover and the stores' own schemes. Its libraries have names of their own in it, since each engine brings other versions of them. Alluxio published such a jar for other
      releases, not for 2.9.4. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -53,6 +53,22 @@
         </configuration>
       </plugin>
       <plugin>
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>exec-maven-plugin</artifactId>
+        <version>3.5.0</version>
+        <executions>
+          <execution>
+            <phase>process-classes</phase>
+            <goals><goal>java</goal></goals>
+            <configuration>
+              <mainClass>rockpool.build.PatchAlluxio</mainClass>
+              <classpathScope>compile</classpathScope>
+              <arguments><argument>${project.build.outputDirectory}</argument></arguments>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-shade-plugin</artifactId>
         <version>3.5.3</version>
@@ -64,6 +80,10 @@
               <createDependencyReducedPom>false</createDependencyReducedPom>
               <filters>
                 <filter>
+                  <artifact>org.alluxio:alluxio-core-client-hdfs</artifact>
+                  <excludes><exclude>alluxio/hadoop/AbstractFileSystem.class</exclude></excludes>
+                </filter>
+                <filter>
                   <artifact>*:*</artifact>
                   <excludes>
                     <exclude>META-INF/*.SF</exclude>
@@ -71,6 +91,7 @@
                     <exclude>META-INF/*.DSA</exclude>
                     <exclude>META-INF/versions/**</exclude>
                     <exclude>module-info.class</exclude>
+                    <exclude>rockpool/build/**</exclude>
                     <!-- Of RocksDB a client needs the classes alone: a list of its properties names them. -->
                     <exclude>librocksdbjni-*</exclude>
                     <exclude>**/*.dll</exclude>

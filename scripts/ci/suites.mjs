@@ -202,6 +202,7 @@ export const ROTATION = [
     files: below("test/engines", "client_jar hadoop tables"),
     watches: ["hadoop/"],
   },
+  { name: "java-25", seconds: 120, files: ["test/engines/newest_java"], watches: ["hadoop/client/"] },
   {
     name: "s3a",
     seconds: 360,

@@ -4,7 +4,6 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.URI;
-import java.security.AccessController;
 import java.security.PrivilegedExceptionAction;
 import java.util.ArrayList;
 import java.util.List;
@@ -81,7 +80,7 @@ final class Driver implements Closeable {
   /** Copies the credentials each time, since tickets are renewed. */
   private synchronized UserGroupInformation alias() throws IOException, InterruptedException {
     alias = UserGroupInformation.getCurrentUser().doAs((PrivilegedExceptionAction<UserGroupInformation>) () -> {
-      Subject login = Subject.getSubject(AccessController.getContext());
+      Subject login = Subjects.current();
       List<Object> credentials = new ArrayList<>(login.getPrivateCredentials());
       copiedLogin.getPrincipals().addAll(new ArrayList<>(login.getPrincipals()));
       copiedLogin.getPrivateCredentials().addAll(credentials);
