@@ -195,6 +195,11 @@ describe("the Helm chart", { skip }, () => {
     });
     const text = await render({ podLabels: { "sidecar.istio.io/inject": true } }, ...flags);
     assert.match(text, /hook: pre-delete.*args: \[fsadmin, drain/s);
+    const script = /- \|\n( +rockpool "\$@".*?exit 1)/s.exec(text)?.[1];
+    const drain = (exit: number) =>
+      spawnSync("sh", ["-c", `rockpool() { return ${exit}; }\n${script}`]);
+    assert.deepEqual([drain(0).status, drain(3).status], [0, 1]);
+    assert.match(`${drain(3).stdout}`, /helm rollback --namespace default rockpool 1\n/);
     const hooks = text.split("\n---").filter((one) => one.includes("helm.sh/hook:"));
     assert.deepEqual(
       hooks.flatMap((hook) => hook.match(/(?<=istio.io\/inject: ).*/g)),

@@ -18,6 +18,18 @@ spec:
   containers:
     - name: drain
       {{- include "rockpool.container" . | nindent 6 }}
+      # Helm has marked the release as uninstalling by now, and leaves it so if this fails.
+      command:
+        - sh
+        - -c
+        - |
+          rockpool "$@" && exit
+          echo "Nothing is removed. To keep the release, and be able to upgrade it:"
+          echo "  helm rollback --namespace {{ .Release.Namespace }} {{ .Release.Name }} {{ .Release.Revision }}"
+          echo "To remove it anyway, with all files that are not stored:"
+          echo "  helm uninstall --namespace {{ .Release.Namespace }} {{ .Release.Name }} --no-hooks"
+          exit 1
+        - drain
       # Helm waits for five minutes.
       args: [fsadmin, drain, --timeout, 4min]
       env: {{ toJson (.Values.extraEnv | default list) }}
