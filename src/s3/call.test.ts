@@ -3,12 +3,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { isoTime } from "./call.ts";
 
-test("isoTime() writes every time as a Date does", () => {
+test("isoTime() writes every time as a Date does, in whole seconds", () => {
   const times = fc.integer({ min: -8.64e15, max: 8.64e15 });
   const sameDay = fc.integer({ min: -86_400_000, max: 86_400_000 });
   fc.assert(
     fc.property(fc.oneof(times, sameDay), (ms) =>
-      assert.equal(isoTime(ms), new Date(ms).toISOString()),
+      assert.equal(isoTime(ms), new Date(ms).toISOString().replace(/\.\d+Z$/, ".000Z")),
     ),
     { seed: 1, numRuns: 1000, examples: [[0], [-1], [86_399_999], [86_400_000]] },
   );

@@ -78,13 +78,16 @@ const DAY_MS = 86_400_000;
 let lastDay = { number: Number.NaN, text: "" };
 const digits = (value: number, count: number) => `${Math.floor(value)}`.padStart(count, "0");
 
-/** As `toISOString`, which takes a tenth of a listing's time. */
+/**
+ * In whole seconds, as S3's times and the header `Last-Modified`, which tools compare with them.
+ * `toISOString` would take a tenth of a listing's time.
+ */
 export function isoTime(ms: number): string {
   const number = Math.floor(ms / DAY_MS);
   if (number !== lastDay.number)
     lastDay = { number, text: new Date(ms).toISOString().slice(0, -"00:00:00.000Z".length) };
   const rest = ms - number * DAY_MS;
-  return `${lastDay.text}${digits(rest / 3_600_000, 2)}:${digits((rest / 60_000) % 60, 2)}:${digits((rest / 1000) % 60, 2)}.${digits(rest % 1000, 3)}Z`;
+  return `${lastDay.text}${digits(rest / 3_600_000, 2)}:${digits((rest / 60_000) % 60, 2)}:${digits((rest / 1000) % 60, 2)}.000Z`;
 }
 
 /** S3 shows the name of a user as the id of an account. */
