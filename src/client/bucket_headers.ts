@@ -27,7 +27,7 @@ export class BucketHeaders {
     this.#context = context;
   }
 
-  /** @param how `isExact`: asks the bucket now, also for `x-amz-tagging` */
+  /** @param how `isExact`: also `x-amz-tagging`; known ones serve only if the bucket is silent */
   async get(status: FileStatus, how: { readonly isExact: boolean }): Promise<ObjectHeaders> {
     return (await this.#call(GetHeaders, { ...this.#fileOf(status), ...how })).headers;
   }

@@ -4,7 +4,6 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import { AS_KNOWN } from "../client/options.ts";
 import { ignoring } from "../common/errors.ts";
 import { typeByExtension } from "../common/media_types.ts";
 import {
@@ -18,7 +17,8 @@ import {
 import type { HeaderCache } from "../world/header_cache.ts";
 import { ATTRIBUTE, decodeAttributes, type ObjectAttributes } from "./attributes.ts";
 
-const isInBucket = ({ isDirectory, ufsPath }: FileStatus) => !isDirectory && keepsHeaders(ufsPath);
+export const isInBucket = ({ isDirectory, ufsPath }: FileStatus) =>
+  !isDirectory && keepsHeaders(ufsPath);
 const isDescribedByBucket = (status: FileStatus) =>
   isInBucket(status) && !status.xattr.has(ATTRIBUTE);
 const isStored = ({ isPersisted, storedRevision }: FileStatus) =>
@@ -41,7 +41,9 @@ export async function storedHeaders(
   return headers ?? NO_HEADERS;
 }
 
-/** For copies and tags, which fail rather than go without what the bucket has now. */
+/**
+ * For copies and tags: what the bucket has now, or was last seen to have. They never go without.
+ */
 export async function exactAttributes(
   files: FileSystem,
   status: FileStatus,
@@ -59,20 +61,4 @@ export async function exactAttributes(
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META.length), value])),
     tags: Object.fromEntries(new URLSearchParams(stored?.get(TAGGING))),
   };
-}
-
-/** Brings an object's tags to its bucket, and again if another gateway has changed them since. */
-export async function storeTags(files: FileSystem, object: FileStatus): Promise<void> {
-  if (!isInBucket(object)) return;
-  const options = { ...AS_KNOWN, awaitsPersist: true };
-  for (let sent = ""; ; ) {
-    const status = await files.getStatus(object.path, options).catch(ignoring("NOT_FOUND"));
-    if (status?.isPersisted !== true || !status.xattr.has(ATTRIBUTE)) return;
-    const tags = Object.entries(decodeAttributes(status.xattr).tags);
-    if (JSON.stringify(tags) === sent) return;
-    sent = JSON.stringify(tags);
-    await files.bucketHeaders
-      .setTags(status, new Map(tags))
-      .catch(ignoring("UNIMPLEMENTED", "PERMISSION_DENIED"));
-  }
 }

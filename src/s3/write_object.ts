@@ -41,7 +41,7 @@ import { patiently } from "./patient_reply.ts";
 import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
-import { exactAttributes, storeTags } from "./stored_headers.ts";
+import { exactAttributes } from "./stored_headers.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
 
@@ -182,8 +182,11 @@ function directive(headers: Headers, name: "metadata" | "tagging"): "COPY" | "RE
 
 /** The attributes of a copy, without what follows from its bytes. */
 async function copiedAttributes(call: S3Call, { status }: StoredObject) {
-  const attributes = await exactAttributes(call.objects.files, status);
   const { headers } = call.request;
+  const copiesAny = [directive(headers, "metadata"), directive(headers, "tagging")].includes(
+    "COPY",
+  );
+  const attributes = copiesAny ? await exactAttributes(call.objects.files, status) : NO_ATTRIBUTES;
   const given = await newAttributes(call);
   // This header is never copied.
   const { "x-amz-website-redirect-location": _, ...kept } = attributes.headers;
@@ -385,7 +388,7 @@ async function setTags(call: S3Call, tags: ObjectAttributes["tags"]): Promise<vo
   const { objects, bucket, key } = call;
   await describe(call, async () => ({ tags }));
   const object = await objects.find(bucket, key);
-  if (object !== null) await storeTags(objects.files, object.status);
+  if (object !== null) await call.tagQueue.add(call.user, object.status);
 }
 
 export const putTagging: Handler = async (call) => {

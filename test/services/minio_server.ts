@@ -100,7 +100,9 @@ export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = 
   );
   /** "METHOD /bucket/key" of those to `endpoint`. */
   const requests: string[] = [];
-  const proxy = createServer({ keepAliveTimeout: 0 }, (incoming, response) => {
+  let resumed = Promise.resolve();
+  const proxy = createServer({ keepAliveTimeout: 0 }, async (incoming, response) => {
+    await resumed;
     const { method, url: path = "", headers } = incoming;
     requests.push(`${method} ${path.split("?")[0]}`);
     const passed = request(own, { method, path, headers, agent: false }, (answer) =>
@@ -116,6 +118,14 @@ export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = 
     port,
     requests,
     client,
+    /** Holds the requests to `endpoint` until the returned function is called. */
+    silence() {
+      let resume = () => {};
+      resumed = new Promise((resolve) => {
+        resume = resolve;
+      });
+      return resume;
+    },
     async stop() {
       client.destroy();
       proxy.close().closeAllConnections();

@@ -4,6 +4,12 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring, RockpoolError } from "../../common/errors.ts";
+import {
+  type ObjectHeaders,
+  TAG_COUNT,
+  TAGGING,
+  withoutHeaders,
+} from "../../common/object_headers.ts";
 import { type GetHeadersRequest, StoredHeaders } from "../../proto/gen/rockpool_internal.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import type { World } from "../../world/ports.ts";
@@ -23,6 +29,8 @@ type Deps = Pick<World, "clock" | "timers"> & {
   readonly mounts: Mounts;
   readonly storeFiles: Pick<StoreFiles, "placeOf">;
 };
+
+const hasAllTags = (known: ObjectHeaders) => known.has(TAGGING) || !Number(known.get(TAG_COUNT));
 
 export function storedHeadersTable({
   access,
@@ -50,17 +58,24 @@ export function storedHeadersTable({
     return { store, version: { path, fingerprint: file.fingerprint, modifiedMs: file.modifiedMs } };
   };
 
+  /** @returns null while the store does not answer */
+  const briefly = async (mountId: bigint | undefined, fetch: () => Promise<ObjectHeaders>) => {
+    if (clock.monotonicMs() < (failedMs.get(mountId) ?? -Infinity) + PAUSE_MS) return null;
+    const headers = await orTimeout(timers, WAIT_MS, fetch().catch(ignoring("UNAVAILABLE")));
+    if (headers === null) failedMs.set(mountId, clock.monotonicMs());
+    return headers;
+  };
+
   const get = unary(StoredHeaders.methods.GetHeaders, async (request, context) => {
     const { store, version } = await locate(request, context, "read");
-    const known = request.isExact ? await store.fetch(version, true) : store.known(version);
-    if (known !== undefined) return { headers: known };
-    const mountId = request.file?.ufs.mountId;
-    if (clock.monotonicMs() >= (failedMs.get(mountId) ?? -Infinity) + PAUSE_MS) {
-      const fetched = store.fetch(version, false).catch(ignoring("UNAVAILABLE"));
-      const headers = await orTimeout(timers, WAIT_MS, fetched);
-      if (headers !== null) return { headers };
-      failedMs.set(mountId, clock.monotonicMs());
+    const [known, mountId] = [store.known(version), request.file?.ufs.mountId];
+    if (request.isExact) {
+      const fetch = () => store.fetch(version, true);
+      if (known === undefined || !hasAllTags(known)) return { headers: await fetch() };
+      return { headers: (await briefly(mountId, fetch)) ?? known };
     }
+    const headers = known ?? (await briefly(mountId, () => store.fetch(version, false)));
+    if (headers !== null) return { headers: withoutHeaders(headers, (name) => name === TAGGING) };
     throw new RockpoolError("UNAVAILABLE", `The store of ${version.path} does not answer`);
   });
 
