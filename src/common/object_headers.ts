@@ -26,11 +26,22 @@ export const CONTENT_HEADERS: readonly string[] = [
 /** Times, modes and digests of the source file, which rclone and s3cmd attach by default. */
 export const INCIDENTAL_METADATA: readonly string[] = ["mtime", "md5chksum", "s3cmd-attrs"];
 
+/**
+ * Names of metadata that hold a digest, length or time of the bytes, by the conventions of common
+ * tools.
+ */
+const OF_BYTES =
+  /(^|[-_.])(md5(sum|chksum)?|sha-?\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)($|[-_.])/i;
+
+export const ENCRYPTION = "x-amz-server-side-encryption";
+
 /** The headers of a new object. Without any, it gets a type by its extension. */
 export type NewHeaders = {
   readonly own: ObjectHeaders;
-  /** Without its own, it takes those of the object that it replaces. */
+  /** It takes the KMS key of the object that it replaces, and its headers if it has none. */
   readonly inherits: boolean;
+  /** It has none of that object's bytes. */
+  readonly isRewrite?: boolean | undefined;
 };
 
 /** Whether a location is in a store that speaks S3's protocol. */
@@ -45,7 +56,17 @@ export function withoutHeaders(headers: ObjectHeaders, isDropped: (name: string)
   return new Map([...headers].filter(([name]) => !isDropped(name)));
 }
 
-/** Those that still hold when the bytes have changed. */
-export function forNewContent(headers: ObjectHeaders): ObjectHeaders {
-  return withoutHeaders(headers, (name) => INCIDENTAL_METADATA.some((key) => name === META + key));
+export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
+
+/**
+ * Any metadata or tag may describe the bytes, such as `scan=clean`. An edit keeps most of those.
+ */
+export function survivesChange(name: string, isRewrite: boolean): boolean {
+  if (isRewrite) return name !== "content-encoding" && CONTENT_HEADERS.includes(name);
+  return !(name.startsWith(META) && OF_BYTES.test(name.slice(META.length)));
+}
+
+/** Those that still hold when some bytes have changed, or with `isRewrite`, all. */
+export function forNewContent(headers: ObjectHeaders, isRewrite = false): ObjectHeaders {
+  return withoutHeaders(headers, (name) => !survivesChange(name, isRewrite));
 }

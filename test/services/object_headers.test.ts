@@ -9,8 +9,11 @@ import { after, before, describe, test } from "node:test";
 import { type HeadObjectOutput, S3 } from "@aws-sdk/client-s3";
 import fc from "fast-check";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { S3Copier } from "../../src/ufs/s3/s3_copy.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
+import { bucketOptions } from "./cold_data.ts";
 import { canRunMinio, type Minio, mountOptionsFor, startMinio } from "./minio_server.ts";
 
 const SEED = Number(process.env["ROCKPOOL_SEED"] ?? 1);
@@ -191,7 +194,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       }
     });
 
-    test("edits, rewrites and renames keep them; other files get a type by extension", async () => {
+    test("edits and renames keep them, rewrites only those of the name; other files get a type", async () => {
       const kept = [
         { ContentType: "a/b", ContentEncoding: "gzip", TagCount: 1, team: "web" },
         ["k=v"],
@@ -200,7 +203,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
         ContentType: "a/b",
         ContentEncoding: "gzip",
         Tagging: "k=v",
-        Metadata: { team: "web", md5chksum: "outdated" },
+        Metadata: { team: "web", md5chksum: "outdated", sha256: "outdated", gcsfuse_mtime: "1" },
       };
       for (const [at, s3] of [minio.client, through].entries())
         for (const lengthBytes of [0, 10, 9 * MiB]) {
@@ -210,10 +213,16 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
           await stored(Key);
           await files.appendFile(path, "more");
           assert.deepEqual(await inBucket(Key), kept, `append to ${Key}`);
-          await files.writeFile(path, Body, { isRewrite: true, isOverwrite: true, writeType });
-          assert.deepEqual(await inBucket(Key), kept, `rewrite of ${Key}`);
           await files.rename(path, `${path}.css`);
           assert.deepEqual(await inBucket(`${Key}.css`), kept, `rename of ${Key}`);
+          const shown = async () =>
+            headersOf(await through.headObject({ Bucket, Key: `${Key}.css` }));
+          assert.equal((await shown())["sha256"], undefined);
+          await files.writeFile(`${path}.css`, Body, { isRewrite: true, writeType });
+          await files.appendFile(`${path}.css`, "before the rewrite is stored");
+          const named = { ContentType: "a/b" };
+          assert.deepEqual(await inBucket(`${Key}.css`), [named, []], `rewrite of ${Key}`);
+          assert.deepEqual(await shown(), named, `rewrite of ${Key}`);
           await files.writeFile(`${path}.css`, Body, { isOverwrite: true, writeType });
           assert.deepEqual(await inBucket(`${Key}.css`), [{ ContentType: "text/css" }, []]);
           assert.equal(
@@ -221,6 +230,65 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
             "text/css",
           );
         }
+    });
+
+    test("multipart objects with wide or many headers can be renamed", async () => {
+      const disposition = 'attachment; filename="résumé.pdf"';
+      const fields = {
+        wide: { ContentDisposition: disposition },
+        many: { Metadata: { a: "x".repeat(1950) } },
+      };
+      const bucket = new S3Bucket({
+        ...bucketOptions(`http://127.0.0.1:${minio.port}`),
+        bucket: Bucket,
+      });
+      for (const [name, given] of Object.entries(fields)) {
+        const Key = `parts/${name}`;
+        // The driver's client, since the SDK alone cannot sign such a header.
+        const UploadId = await bucket.begin(Key, "", undefined, given);
+        const part = { Bucket, Key, UploadId, PartNumber: 1 };
+        const { ETag } = await minio.client.uploadPart({ ...part, Body: Buffer.alloc(6 * MiB) });
+        await minio.client.completeMultipartUpload({
+          ...part,
+          MultipartUpload: { Parts: [{ ...part, ETag }] },
+        });
+        const before = await inBucket(Key);
+        await files.rename(`/cached/${Key}`, `/cached/${Key}.whole`);
+        assert.deepEqual(await inBucket(`${Key}.whole`), before, name);
+        const original = (await bucket.head(`${Key}.whole`)) ?? assert.fail();
+        await new S3Copier(bucket, 5 * MiB).copy(
+          `${Key}.whole`,
+          `${Key}.split`,
+          original,
+          "nothing",
+        );
+        assert.deepEqual(await inBucket(`${Key}.split`), before, name);
+      }
+    });
+
+    test("copies and tags of cached objects do not wait for a silent bucket", async (t) => {
+      const [model, queued] = [
+        { Bucket, Key: "silent/model" },
+        { Bucket, Key: "silent/new" },
+      ];
+      await minio.client.putObject({ ...model, Body: "x", Tagging: "a=b", Metadata: { c: "d" } });
+      const before = await stateOf(through, model);
+      await through.putObject({ ...queued, Body: Buffer.alloc(2 * MiB) });
+      await through.createBucket({ Bucket: "own" });
+      const resume = minio.silence();
+      t.after(resume);
+      const copy = { Bucket: "own", Key: "model" };
+      await Promise.all([
+        through.copyObject({ ...copy, CopySource: "cached/silent/model" }),
+        through.putObjectTagging({ ...queued, Tagging: { TagSet: [{ Key: "e", Value: "f" }] } }),
+      ]);
+      assert.deepEqual(
+        [await stateOf(through, model), await stateOf(through, copy)],
+        [before, before],
+      );
+      resume();
+      const isTagged = async () => `${await outcome(tagsOf(minio.client, queued))}` === "e=f";
+      await cluster.until("the bucket has the tags", isTagged);
     });
 
     // Not among the seeded calls, since MinIO's copies drop it.

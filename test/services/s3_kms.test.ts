@@ -7,6 +7,7 @@ import { rmSync } from "node:fs";
 import { IncomingMessage } from "node:http";
 import { after, before, describe, test } from "node:test";
 import { S3 } from "@aws-sdk/client-s3";
+import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
 import { canRunMinio, type Minio, mountOptionsFor, startMinio } from "./minio_server.ts";
@@ -42,7 +43,9 @@ describe("uploads with SSE-KMS", { skip: !canRunMinio() }, () => {
 
   /** Unlike Amazon, MinIO also tells the context, which the SDK does not read. */
   async function assertStored(Key: string, text: string): Promise<void> {
-    const { Body } = await minio.client.getObject({ Bucket, Key });
+    // With a range, the SDK does not wrap the answer to verify a checksum.
+    const Range = text === "" ? undefined : "bytes=0-";
+    const { Body } = await minio.client.getObject({ Bucket, Key, Range });
     assert.ok(Body instanceof IncomingMessage);
     const headerOf = (end: string) => Body.headers[`x-amz-server-side-encryption${end}`];
     assert.ok((await Body.transformToString()) === text, Key);
@@ -83,6 +86,33 @@ describe("uploads with SSE-KMS", { skip: !canRunMinio() }, () => {
       Contents.map(({ Key }) => Key),
       ["c/", "c/empty", "c/large", "moved"],
     );
+  });
+
+  test("renames, appends and rewrites keep the key of an object that others have written", async (t) => {
+    const files = await FileSystem.connect({
+      masters: cluster.masters,
+      writeType: "CACHE_THROUGH",
+    });
+    t.after(() => files.close());
+    const texts = Object.entries({
+      small: "x",
+      held: "x".repeat(2 ** 21),
+      large: "x".repeat(9 * 2 ** 20),
+    });
+    for (const [name, Body] of texts)
+      await minio.client.putObject({ Bucket, Key: `theirs/${name}`, Body, ...KMS });
+    minio.requests.length = 0;
+    await files.rename("/box/theirs", "/box/ours");
+    // A second copy would mean that the first one had no key.
+    assert.equal(minio.requests.filter((one) => one === "PUT /box/ours/small").length, 1);
+    for (const [name, text] of texts) {
+      await assertStored(`ours/${name}`, text);
+      await files.appendFile(`/box/ours/${name}`, "y");
+      await assertStored(`ours/${name}`, `${text}y`);
+      await files.writeFile(`/box/ours/${name}`, text, { isRewrite: true });
+      await files.rename(`/box/ours/${name}`, `/box/${name}`);
+      await assertStored(name, text);
+    }
   });
 
   test("a multipart upload has it, and so have its parts", async () => {

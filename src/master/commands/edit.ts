@@ -149,7 +149,7 @@ export function commitEdit(
   const edited = {
     ...afterWrite(context.principal, withEdits(next, { pending: null, lastPatch })),
     modifiedMs: context.timeMs,
-    xattr: xattrForNewContent(file.xattr),
+    xattr: xattrForNewContent(file.xattr, { isRewrite: false, rules: editor.view.rules() }),
   };
   putRevised(editor, edited);
   for (const name of names) editor.put(nameAfterEdit(context, name, edited, persistWaitMs));

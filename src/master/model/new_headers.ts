@@ -14,7 +14,7 @@ import {
 } from "../../common/object_headers.ts";
 import type { FileInfo } from "./api.ts";
 import { fieldsOf, OBJECT } from "./edits/content_attributes.ts";
-import { revisionOf } from "./edits/revisions.ts";
+import { revisionOf, storedRevisionOf } from "./edits/revisions.ts";
 import type { Inode } from "./inode.ts";
 
 /** An empty extended attribute: the file is a rewrite, not another one that has taken its name. */
@@ -31,18 +31,21 @@ export function newHeadersOf(file: Inode | null): NewHeaders | undefined {
   if (file?.kind !== "file") return undefined;
   // An open file does not know yet what it will replace.
   const mayReplace = file.replaces.length > 0 || !file.isCompleted;
-  return newHeadersBy({ xattr: file.xattr, revision: revisionOf(file) }, mayReplace);
+  const [revision, storedRevision] = [revisionOf(file), storedRevisionOf(file)];
+  return newHeadersBy({ xattr: file.xattr, revision, storedRevision }, mayReplace);
 }
 
 /** The tests of release 0.4.0, which run against this build, pass files without `xattr`. */
 export function newHeadersBy(
-  { xattr = {}, revision }: Pick<FileInfo, "xattr" | "revision">,
+  { xattr = {}, revision, storedRevision }: Pick<FileInfo, "xattr" | "revision" | "storedRevision">,
   mayReplace = true,
 ): NewHeaders | undefined {
   const isChanged = revision > 0 || REWRITTEN in xattr;
   const fields = new Map(fieldsOf(xattr[OBJECT]));
-  if (fields.size === 0)
-    return isChanged && mayReplace ? { own: NO_HEADERS, inherits: true } : undefined;
+  const inherits = isChanged && mayReplace;
+  // An edit of a version that the store has never had leaves none of the stored bytes either.
+  const isRewrite = storedRevision === null;
+  if (fields.size === 0) return inherits ? { own: NO_HEADERS, inherits, isRewrite } : undefined;
   const own = new Map([
     ["content-type", DEFAULT_TYPE],
     ...textsIn(fields.get("headers")).filter(([name]) => CONTENT_HEADERS.includes(name)),
@@ -50,5 +53,5 @@ export function newHeadersBy(
   ]);
   const tags = textsIn(fields.get("tags"));
   if (tags.length > 0) own.set(TAGGING, taggingOf(tags));
-  return { own: isChanged ? forNewContent(own) : own, inherits: false };
+  return { own: isChanged ? forNewContent(own) : own, inherits };
 }

@@ -13,6 +13,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { cannotEncrypt, type ServerEncryption, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import {
@@ -24,7 +25,16 @@ import {
 } from "../../common/object_headers.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { Confirm } from "../under_file_system.ts";
-import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
+import { copyAnnotation, listAnnotations } from "./s3_annotations.ts";
+import {
+  etagsIn,
+  fieldsForCopy,
+  fitsMetadata,
+  type Look,
+  lookAt,
+  notesForCopy,
+  PART_BYTES_MIN,
+} from "./s3_copy_notes.ts";
 import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { headerFields, nullIfRefused, withAcceptedHeaders } from "./s3_header_fields.ts";
@@ -48,13 +58,20 @@ export type ObjectBucket = Omit<
   | "tags"
   | "putTags"
   | "lookBeforeCopy"
+  | "noteWithoutKey"
+  | "copyAnnotations"
   | "copyPart"
   | "attemptsMax"
   | "beginEncrypted"
   | "getInto"
   | "pageDigest"
 > &
-  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted" | "getInto" | "pageDigest">>;
+  Partial<
+    Pick<
+      S3Bucket,
+      "attemptsMax" | "noteWithoutKey" | "copyPart" | "beginEncrypted" | "getInto" | "pageDigest"
+    >
+  >;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -62,8 +79,11 @@ export type Removal = { readonly key: string; readonly etag: string | null };
 type CopyFields = Partial<CopyObjectCommandInput>;
 
 export const REMOVED_AT_ONCE_MAX = 1000;
+/** Begins the mark of a multipart copy. */
+export const COPY_MAKER = "copy-";
 const MAKER = "rockpool-maker";
 const LISTED_AT_ONCE = 1000;
+const KEYLESS_ETAGS_MAX = 100_000;
 
 export class S3Bucket {
   readonly uri: string;
@@ -75,6 +95,8 @@ export class S3Bucket {
   #knowsRemovalConditions = true;
   /** False once a copy of the same bytes had another etag. */
   #areEtagsDigests = true;
+  /** An object with a KMS key never has the ETag of one without, since only that is a digest. */
+  readonly #keylessEtags = new BoundedMap<string, true>(KEYLESS_ETAGS_MAX);
 
   constructor(options: S3Options) {
     this.#options = options;
@@ -230,20 +252,33 @@ export class S3Bucket {
     seen?: Look | null,
   ): Promise<string> {
     const { etag } = original;
-    const notesBy = (look: Look) =>
-      ({ ...notesForCopy(look, etag), MetadataDirective: "REPLACE" }) as const;
-    const changes = this.#changesEtag(etag);
-    const look = seen ?? (await this.lookBeforeCopy(from, original));
-    const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
+    const notesBy = (look: Look): CopyFields => {
+      const notes = notesForCopy(look, etag);
+      return notes === null ? {} : { ...notes, MetadataDirective: "REPLACE" };
+    };
+    const look = seen === undefined ? await this.lookBeforeCopy(from, original) : seen;
+    const own = look === null ? undefined : ownEncryptionOf(look);
+    const changes = this.#changesEtag(etag) || usesKms(own);
+    const renews =
+      look !== null &&
+      original.lengthBytes > PART_BYTES_MIN &&
+      etagsIn(look.found).formerEtags.length > 0;
+    const isNoted = look !== null && (changes || renews);
     const copy = (notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
       return this.#copyOver(over, (onTarget) =>
         copyOfVersion(this, { key: from, etag }, (onOriginal) =>
-          this.#copy(from, to, { ...notes, ...onTarget, ...onOriginal }, confirmEach),
+          this.#copy(
+            from,
+            to,
+            { ...this.#sealed(own), ...notes, ...onTarget, ...onOriginal },
+            confirmEach,
+          ),
         ),
       );
     };
     const made = await copy(isNoted ? notesBy(look) : {}, replaces);
+    if (own === undefined) this.noteWithoutKey(made);
     if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     const again = await this.#look(from, etag);
@@ -262,7 +297,25 @@ export class S3Bucket {
   /** Null, without a request, where the copy needs nothing from the original's metadata. */
   async lookBeforeCopy(from: string, { etag, lengthBytes }: Original): Promise<Look | null> {
     // A large object may be the copy of one in parts, whose former etags need a new time.
-    return this.#changesEtag(etag) || lengthBytes > PART_BYTES_MIN ? this.#look(from, etag) : null;
+    const mayNeedNotes = this.#changesEtag(etag) || lengthBytes > PART_BYTES_MIN;
+    // Listings do not tell, and a copy without the key would expose the bytes.
+    const mayHaveKey = this.traits.hasKms && this.#keylessEtags.get(etag) === undefined;
+    return mayNeedNotes || mayHaveKey ? this.#look(from, etag) : null;
+  }
+
+  /** Spares the copies of an object a HEAD: it has no KMS key of its own. */
+  noteWithoutKey(etag: string): void {
+    if (this.traits.hasKms && etag !== "") this.#keylessEtags.set(etag, true);
+  }
+
+  /** Does nothing where the store has no annotations, or does not list them. Can be repeated. */
+  async copyAnnotations(from: string, to: string, toEtag: string): Promise<void> {
+    if (!this.traits.hasAnnotations) return;
+    const [source, what] = [this.#key(from), `copy the annotations of ${this.#at(from)}`];
+    const target = { ...this.#key(to), ObjectIfMatch: toEtag === "" ? undefined : `"${toEtag}"` };
+    const listing = this.#call(what, (loaded) => listAnnotations(loaded, source));
+    for (const name of (await orNull(listing).catch(nullIfRefused)) ?? [])
+      await this.#call(what, (loaded) => copyAnnotation(loaded, name, source, target));
   }
 
   /** Sends a copy with the condition on its new name, or without where the store refuses that. */
@@ -289,7 +342,7 @@ export class S3Bucket {
   }
 
   async #copy(from: string, to: string, more: CopyFields, confirm?: Confirm): Promise<string> {
-    const input = { ...this.#key(to), ...this.#sealed(), ...more, CopySource: this.#source(from) };
+    const input = { ...this.#key(to), ...more, CopySource: this.#source(from) };
     const { CopyObjectResult } = await this.#call(
       `copy ${this.#at(from)} to ${this.#at(to)}`,
       ({ sdk, client }) => client.send(confirmed(new sdk.CopyObjectCommand(input), confirm)),
@@ -332,10 +385,11 @@ export class S3Bucket {
   /** Begins an upload that will be a copy of an object, with its metadata and own encryption. */
   async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
     const look = await this.#look(from, etag);
-    const sealed = this.#sealed(ownEncryptionOf(look.found));
+    const sealed = this.#sealed(ownEncryptionOf(look));
     const tags = Number(look.headers[TAG_COUNT]) > 0 ? await this.tags(from) : null;
     const headers = tags === null ? NO_HEADERS : new Map([[TAGGING, taggingOf(tags)]]);
-    return this.begin(to, maker, headers, { ...notesForCopy(look, etag), ...sealed });
+    const fields = notesForCopy(look, etag) ?? fieldsForCopy(look);
+    return this.begin(to, maker, headers, { ...fields, ...sealed });
   }
 
   /**
@@ -530,7 +584,10 @@ export class S3Bucket {
   ): Promise<string> {
     const { UploadId } = await withAcceptedHeaders(headers, (accepted) => {
       const fields = headerFields(accepted, this.traits);
-      const Metadata = { ...fields.Metadata, ...notes.Metadata, [MAKER]: maker };
+      const given = { ...fields.Metadata, ...notes.Metadata };
+      const marked = { ...given, [MAKER]: maker };
+      // The metadata of others may leave no room. A copy is recognized by its ETag, too.
+      const Metadata = maker.startsWith(COPY_MAKER) && !fitsMetadata(marked) ? given : marked;
       const input = { ...this.#key(key), ...this.#sealed(), ...fields, ...notes, Metadata };
       return this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
         client.send(new sdk.CreateMultipartUploadCommand(input)),

@@ -2,7 +2,7 @@
  * Copies an object of any size within a bucket. The new key appears only when the copy is complete.
  *
  * - The store copies a large object in parts. If it cannot, this process reads the parts and writes
- *   them. The same goes for an object with an encryption of its own (s3_encryption.ts).
+ *   them. The same goes for an object with the mark of an encryption (s3_encryption.ts).
  * - All parts are of one version: the object is checked before the first part and after the last.
  * - `.rockpool.tmp.copy.<digest of both keys>` beside the new key holds the upload's id, so that
  *   the next attempt can cancel the upload of a killed process.
@@ -15,9 +15,15 @@ import { RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsPrefix } from "../under_file_system.ts";
 import { compareVersion } from "../version.ts";
-import { isUnknownCall, type ObjectBucket, type S3Bucket, type S3Part } from "./s3_client.ts";
+import {
+  COPY_MAKER,
+  isUnknownCall,
+  type ObjectBucket,
+  type S3Bucket,
+  type S3Part,
+} from "./s3_client.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
-import { ownEncryptionOf } from "./s3_encryption.ts";
+import { hasEncryptionMark } from "./s3_encryption.ts";
 import { fileOf } from "./s3_known.ts";
 import { OriginalChanged, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import type { Original, Replaces, S3Object } from "./s3_types.ts";
@@ -82,7 +88,7 @@ export class S3Copier {
   ): Promise<string> {
     if (found.lengthBytes <= this.#partBytes && !isMisread(from)) {
       const look = await this.#bucket.lookBeforeCopy(from, found);
-      if (look === null || ownEncryptionOf(look.found) === undefined)
+      if (look === null || !hasEncryptionMark(look))
         return this.#bucket.copyWhole(from, to, found, replaces, confirm, look);
     }
     return this.#copyInParts(from, to, found, replaces, confirm);
@@ -101,7 +107,7 @@ export class S3Copier {
     const note = noteOf(from, to);
     const left = await this.#bucket.readSmall(note);
     if (left !== null) await this.#bucket.abandon(to, left);
-    const maker = `copy-${object.etag}`;
+    const maker = COPY_MAKER + object.etag;
     const uploadId = await this.#bucket.beginCopy(from, object.etag, to, maker);
     let made: string;
     try {
@@ -127,7 +133,13 @@ export class S3Copier {
       throw error;
     }
     await this.#bucket.remove(note);
+    await this.#bucket.copyAnnotations(from, to, made);
     return made;
+  }
+
+  /** Precedes the removal of an original whose copy an earlier attempt has made. */
+  async finishCopy(from: string, to: string, etag: string): Promise<void> {
+    if (etag.includes("-")) await this.#bucket.copyAnnotations(from, to, etag);
   }
 
   /**

@@ -68,9 +68,7 @@ test("a small object of one part keeps its first etag until it is written", asyn
   const etag = `${createHash("md5").update(digest).digest("hex")}-1`;
   putInParts("a/f", "old", etag);
   await move("/a", "/b");
-  s3.asked = [];
   assert.deepEqual(await move("/b", "/c"), [etag]);
-  assert.equal(s3.asked.slice(0, s3.asked.indexOf("PUT c/f")).includes("HEAD b/f"), false);
   rewrite("c/f", "new");
   assert.deepEqual(await formerEtagsAt("/c/f"), []);
 });

@@ -6,8 +6,10 @@
  * by the store's clock. They do not count for an object that was written later.
  * @module
  */
+import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { HeadObjectCommandOutput, S3Client } from "@aws-sdk/client-s3";
+import { META } from "../../common/object_headers.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import { dateOf } from "./s3_header_fields.ts";
 import { bare } from "./s3_listing.ts";
@@ -22,6 +24,8 @@ const COPY_MIN_MS = 10_000;
 const COPY_BYTES_PER_MS = 10_000;
 /** Limit of S3 for all parts but the last: an object of at most this length has one part. */
 export const PART_BYTES_MIN = 5 * 1024 * 1024;
+/** S3's limit. Some stores count the prefix of each name, too. */
+const METADATA_BYTES_MAX = 2048;
 
 /** The answer to HEAD, and the store's time of it. */
 export type Look = {
@@ -61,17 +65,44 @@ export function etagsIn({ Metadata, LastModified, ETag }: HeadObjectCommandOutpu
   return { notedEtags, formerEtags: isInTime ? notedEtags : notedEtags.filter(isProven) };
 }
 
-/** Headers and metadata for a copy of an object, which add `etag` to the former ones. */
-export function notesForCopy({ found, nowMs }: Look, etag: string) {
-  const { CacheControl, ContentDisposition, ContentEncoding, ContentLanguage, ContentType } = found;
-  const copyMs = COPY_MIN_MS + Math.ceil((found.ContentLength ?? 0) / COPY_BYTES_PER_MS);
+/** Node gives each byte of a header as a character. s3_loading.ts sends text as UTF-8. */
+function textOf(header: string): string {
+  const bytes = Buffer.from(header, "latin1");
+  return isUtf8(bytes) ? bytes.toString() : header;
+}
+
+export function fitsMetadata(metadata: Readonly<Record<string, string>>): boolean {
+  const pairs = Object.entries(metadata).map(([name, value]) => META + name + value);
+  return Buffer.byteLength(pairs.join("")) <= METADATA_BYTES_MAX;
+}
+
+/** The headers and metadata of an object, for a copy that has to send them again. */
+export function fieldsForCopy({ found }: Look) {
+  const text = (header: string | undefined) => header && textOf(header);
+  const metadata = Object.entries(found.Metadata ?? {});
   return {
-    ...{ CacheControl, ContentDisposition, ContentEncoding, ContentLanguage, ContentType },
+    CacheControl: text(found.CacheControl),
+    ContentDisposition: text(found.ContentDisposition),
+    ContentEncoding: text(found.ContentEncoding),
+    ContentLanguage: text(found.ContentLanguage),
+    ContentType: text(found.ContentType),
     Expires: dateOf(found.ExpiresString),
-    Metadata: {
-      ...found.Metadata,
-      [FORMER]: withEtag(etagsIn(found).formerEtags, etag),
-      [UNTIL]: String(nowMs + copyMs),
-    },
+    Metadata: Object.fromEntries(metadata.map(([name, value]) => [name, textOf(value)])),
   };
+}
+
+/**
+ * The same, with `etag` added to the former ones.
+ * @returns null if the metadata has no room for that. The copy is then known by its bytes
+ */
+export function notesForCopy(look: Look, etag: string) {
+  const { found, nowMs } = look;
+  const fields = fieldsForCopy(look);
+  const copyMs = COPY_MIN_MS + Math.ceil((found.ContentLength ?? 0) / COPY_BYTES_PER_MS);
+  const Metadata = {
+    ...fields.Metadata,
+    [FORMER]: withEtag(etagsIn(found).formerEtags, etag),
+    [UNTIL]: String(nowMs + copyMs),
+  };
+  return fitsMetadata(Metadata) ? { ...fields, Metadata } : null;
 }

@@ -327,7 +327,10 @@ export class S3DirectoryRename {
         this.#isSorted &&= isAfter(object.key, former);
         former = object.key;
         const copy = this.#isBegun ? await copies.find(this.#newKeyOf(object.key)) : null;
-        if (copy !== null && (await this.#isCopy(copy, object))) this.#add(object, copy.etag);
+        if (copy !== null && (await this.#isCopy(copy, object))) {
+          await this.#mover.finishCopy(object.key, copy);
+          this.#add(object, copy.etag);
+        }
         // The listing lacks copies that arrive late, and may hide those in another order.
         else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: this.#isBegun });
       }

@@ -1,15 +1,27 @@
 /**
- * The encryption of new objects: the mount's, or one of their own that their writer has asked for.
+ * The encryption of new objects: the mount's, one that their writer has asked for, or the KMS key
+ * of the object whose copy or next version they are.
  *
- * An object with its own has the metadata `rockpool-encryption`: "1", then a blank and the context
- * if there is one, which no HEAD tells otherwise. It is always written and copied as a multipart
- * upload. Its ETag then makes a rename look at it first, so other objects need no such request.
+ * An object whose writer has asked for one has the metadata `rockpool-encryption`: "1", then a
+ * blank and the context if there is one, which Amazon's HEAD does not tell. It is always written
+ * and copied as a multipart upload, by whose ETag release 0.5.0 knows that it must look at it
+ * before a copy.
  * @module
  */
 import type { HeadObjectCommandOutput, ServerSideEncryption } from "@aws-sdk/client-s3";
 import { type ServerEncryption, SSE_S3, usesKms } from "../../common/encryption.ts";
+import { ENCRYPTION, NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
 
+const KEY_ID = `${ENCRYPTION}-aws-kms-key-id`;
+const CONTEXT = `${ENCRYPTION}-context`;
+const BUCKET_KEY = `${ENCRYPTION}-bucket-key-enabled`;
 const MARK = "rockpool-encryption";
+
+/** The answer to a HEAD. */
+type Look = {
+  readonly found: HeadObjectCommandOutput;
+  readonly headers: Readonly<Record<string, string>>;
+};
 
 export type MountEncryption = {
   readonly isEncrypted?: boolean;
@@ -43,11 +55,39 @@ export function encryptionMark({ context }: ServerEncryption): Record<string, st
   return { [MARK]: context === undefined ? "1" : `1 ${context}` };
 }
 
-/** Algorithm and key are those that the store reports, since others may have changed them. */
-export function ownEncryptionOf(found: HeadObjectCommandOutput): ServerEncryption | undefined {
+export const hasEncryptionMark = ({ found }: Look) => found.Metadata?.[MARK] !== undefined;
+
+/**
+ * What a copy must keep. Algorithm and key are those that the store reports, since others may have
+ * changed them. Amazon reports `AES256` for any object, so that counts only if it was asked for.
+ */
+export function ownEncryptionOf({ found, headers }: Look): ServerEncryption | undefined {
   const { ServerSideEncryption: algorithm, SSEKMSKeyId: keyId, BucketKeyEnabled } = found;
   const mark = found.Metadata?.[MARK];
-  if (mark === undefined || algorithm === undefined) return undefined;
-  if (!usesKms({ algorithm })) return SSE_S3;
-  return { algorithm, keyId, context: mark.split(" ")[1], usesBucketKey: BucketKeyEnabled };
+  if (algorithm === undefined) return undefined;
+  if (!usesKms({ algorithm })) return mark === undefined ? undefined : SSE_S3;
+  const context = mark?.split(" ")[1] ?? headers[CONTEXT];
+  return { algorithm, keyId, context, usesBucketKey: BucketKeyEnabled };
+}
+
+/**
+ * An object's KMS key as headers, in which form it reaches the worker that sends the next version.
+ */
+export function kmsHeadersOf(look: Look): ObjectHeaders {
+  const own = ownEncryptionOf(look);
+  if (own === undefined || !usesKms(own)) return NO_HEADERS;
+  const all = {
+    [ENCRYPTION]: own.algorithm,
+    [KEY_ID]: own.keyId,
+    [CONTEXT]: own.context,
+    [BUCKET_KEY]: own.usesBucketKey?.toString(),
+  };
+  return new Map(Object.entries(all).filter((pair): pair is [string, string] => !!pair[1]));
+}
+
+export function encryptionIn(headers: ObjectHeaders): ServerEncryption | undefined {
+  const algorithm = headers.get(ENCRYPTION);
+  if (algorithm === undefined) return undefined;
+  const usesBucketKey = headers.has(BUCKET_KEY) ? headers.get(BUCKET_KEY) === "true" : undefined;
+  return { algorithm, keyId: headers.get(KEY_ID), context: headers.get(CONTEXT), usesBucketKey };
 }

@@ -42,6 +42,25 @@ const LOCKED =
   "<Error><Code>InvalidRequest</Code><Message>Object is WORM protected</Message></Error>";
 const COPY_SOURCE = "x-amz-copy-source";
 
+/** Sets, reads or lists annotations. A page of a listing has one. @returns the answer */
+function annotate(
+  all: Map<string, Map<string, string>>,
+  key: string,
+  url: URL,
+  body: Buffer | null,
+) {
+  const own = all.get(key) ?? new Map<string, string>();
+  const name = url.searchParams.get("annotationName");
+  if (name !== null && body !== null) all.set(key, own.set(name, body.toString()));
+  if (name !== null) return body === null ? own.get(name) : "";
+  const at = Number(url.searchParams.get("continuation-token"));
+  const entries = [...own.keys()]
+    .slice(at, at + 1)
+    .map((one) => `<AnnotationEntry><AnnotationName>${one}</AnnotationName></AnnotationEntry>`);
+  const next = at + 1 < own.size ? `<NextContinuationToken>${at + 1}</NextContinuationToken>` : "";
+  return `<ListObjectAnnotationsOutput><Annotations>${entries}</Annotations>${next}</ListObjectAnnotationsOutput>`;
+}
+
 export class FakeS3 {
   readonly objects = new Map<string, Stored>();
   /** The store's clock, in whole seconds. */
@@ -84,6 +103,8 @@ export class FakeS3 {
   pageKeysMax = Number.POSITIVE_INFINITY;
   /** False: a listing begins again whatever its token is. */
   keepsTokens = true;
+  /** By key and name. Null: the store does not know annotations, and sends the object instead. */
+  annotations: Map<string, Map<string, string>> | null = null;
   readonly #uploads = new Map<string, Upload>();
   asked: string[] = [];
   /** Called with "METHOD key" before each request is carried out. */
@@ -201,6 +222,8 @@ export class FakeS3 {
         `<InitiateMultipartUploadResult><UploadId>${id}</UploadId></InitiateMultipartUploadResult>`,
       );
     } else if (uploadId !== null) this.#takePart(key, url, request, response, body);
+    else if (this.annotations !== null && url.searchParams.has("annotation"))
+      response.end(annotate(this.annotations, key, url, request.method === "PUT" ? body : null));
     else if (request.method === "PUT") this.#put(key, request, response, body);
     else if (request.method === "POST") {
       if (this.removeMany === null) this.#refuse(response, 501, "NotImplemented");

@@ -4,14 +4,15 @@
  */
 import {
   CONTENT_HEADERS,
+  isEncryptionHeader,
   META,
-  NO_HEADERS,
   type ObjectHeaders,
   TAG_COUNT,
   TAGGING,
   withoutHeaders,
 } from "../../common/object_headers.ts";
 import { isFinal } from "../store_error.ts";
+import { encryptionFields, encryptionIn, encryptionMark } from "./s3_encryption.ts";
 import type { BucketTraits } from "./s3_traits.ts";
 
 /** As Node gives them: in Latin-1. */
@@ -55,7 +56,10 @@ export function dateOf(text = ""): Date | undefined {
 export function headerFields(headers: ObjectHeaders, { hasTags, unpacks }: BucketTraits) {
   const field = (name: string) =>
     PRINTABLE.test(headers.get(name) ?? "") ? headers.get(name) || undefined : undefined;
+  const encryption = encryptionIn(headers);
+  const hasContext = encryption?.context !== undefined;
   return {
+    ...encryptionFields({}, encryption),
     ContentType: field("content-type"),
     CacheControl: field("cache-control"),
     ContentDisposition: field("content-disposition"),
@@ -63,7 +67,7 @@ export function headerFields(headers: ObjectHeaders, { hasTags, unpacks }: Bucke
     ContentLanguage: field("content-language"),
     Expires: dateOf(field("expires")),
     Tagging: hasTags ? field(TAGGING) : undefined,
-    Metadata: metadataOf(headers),
+    Metadata: { ...metadataOf(headers), ...(hasContext && encryptionMark(encryption)) },
   };
 }
 
@@ -72,7 +76,10 @@ const isRefusal = (error: unknown) => isFinal(error) && REFUSALS.includes(error.
 
 export const nullIfRefused = (error: unknown) => (isRefusal(error) ? null : Promise.reject(error));
 
-/** The bytes matter more: a refused write is repeated without tags, and then without headers. */
+/**
+ * The bytes matter more: a refused write is repeated without tags, and then without headers. It is
+ * never repeated without its encryption.
+ */
 export async function withAcceptedHeaders<T>(
   headers: ObjectHeaders,
   send: (headers: ObjectHeaders) => Promise<T>,
@@ -81,10 +88,12 @@ export async function withAcceptedHeaders<T>(
     return await send(headers);
   } catch (error) {
     const isPlain = [...headers].every(
-      ([name, value]) => name === "content-type" && value.length < 256,
+      ([name, value]) =>
+        isEncryptionHeader(name) || (name === "content-type" && value.length < 256),
     );
     if (!isRefusal(error) || isPlain) throw error;
-    if (!headers.has(TAGGING)) return send(NO_HEADERS);
+    if (!headers.has(TAGGING))
+      return send(withoutHeaders(headers, (name) => !isEncryptionHeader(name)));
     return withAcceptedHeaders(
       withoutHeaders(headers, (name) => name === TAGGING),
       send,

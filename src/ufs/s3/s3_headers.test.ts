@@ -46,3 +46,20 @@ test("tags are not sent to a server that would take them for the object's bytes"
   await store.capabilities.headers?.setTags(version, new Map([["a", "b"]]));
   assert.deepEqual(methods, ["GET"]);
 });
+
+test("a rename looks for a KMS key only where an ETag is not known to be a digest", async (t) => {
+  const { s3, store } = await started(t);
+  s3.removeMany = s3.removeVersions;
+  s3.put("a/external", "theirs");
+  const own = { kind: "inline", bytes: Buffer.from("ours") } as const;
+  await store.publish(own, "/a/own", { key: "k", replaces: false });
+  const looksOf = async (from: string, to: string) => {
+    s3.asked = [];
+    await store.rename(`/${from}`, `/${to}`, { isFirst: true });
+    return ["external", "own"].map(
+      (name) => s3.asked.filter((one) => one === `HEAD ${from}/${name}`).length,
+    );
+  };
+  const [[external = 0, known = 0], again] = [await looksOf("a", "b"), await looksOf("b", "c")];
+  assert.deepEqual([external - known, again], [1, [known, known]]);
+});

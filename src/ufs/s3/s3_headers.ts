@@ -17,7 +17,8 @@ import { orNull } from "../../common/or_null.ts";
 import type { HeaderCache } from "../../world/header_cache.ts";
 import type { Headers, ObjectVersion } from "../capabilities.ts";
 import type { S3Bucket } from "./s3_client.ts";
-import { etagsIn } from "./s3_copy_notes.ts";
+import { etagsIn, type Look } from "./s3_copy_notes.ts";
+import { kmsHeadersOf } from "./s3_encryption.ts";
 import { headersIn, nullIfRefused, type RawHeaders } from "./s3_header_fields.ts";
 import { keyOf } from "./s3_keys.ts";
 import { bare } from "./s3_listing.ts";
@@ -35,7 +36,18 @@ export class S3Headers implements Headers {
   note(path: string, fingerprint: string, answer: RawHeaders): void {
     const all = new Map(answer);
     const modifiedMs = Date.parse(String(all.get("last-modified")));
-    this.#cache?.set(this.#nameOf({ path, fingerprint, modifiedMs }), headersIn(all));
+    this.#remember({ path, fingerprint, modifiedMs }, headersIn(all));
+  }
+
+  /** A GET or HEAD only counts the tags, so known ones stay while that count holds. */
+  #remember(version: ObjectVersion, headers: ObjectHeaders): void {
+    const count = Number(headers.get(TAG_COUNT));
+    const tagging = count > 0 && !headers.has(TAGGING) && this.known(version)?.get(TAGGING);
+    const keeps = tagging && new URLSearchParams(tagging).size === count;
+    this.#cache?.set(
+      this.#nameOf(version),
+      keeps ? new Map(headers).set(TAGGING, tagging) : headers,
+    );
   }
 
   known(version: ObjectVersion): ObjectHeaders | undefined {
@@ -44,9 +56,10 @@ export class S3Headers implements Headers {
 
   async fetch(version: ObjectVersion, withTags: boolean): Promise<ObjectHeaders> {
     const key = keyOf(version.path);
-    const headers = (await this.#head(key, version.fingerprint)) ?? NO_HEADERS;
-    this.#cache?.set(this.#nameOf(version), headers);
-    return withTags && headers.size > 0 ? this.#withTags(key, headers) : headers;
+    const seen = (await this.#head(key, version.fingerprint)) ?? NO_HEADERS;
+    const headers = withTags && seen.size > 0 ? await this.#withTags(key, seen) : seen;
+    this.#remember(version, headers);
+    return headers;
   }
 
   async setTags({ path, fingerprint }: ObjectVersion, tags: ObjectHeaders): Promise<void> {
@@ -59,10 +72,17 @@ export class S3Headers implements Headers {
 
   /** The headers with which an object is to be written. */
   async forNew(key: string, wanted: NewHeaders | undefined): Promise<ObjectHeaders> {
-    if (wanted !== undefined && wanted.own.size > 0) return wanted.own;
-    const old = wanted?.inherits === true ? await this.#head(key, "").catch(nullIfRefused) : null;
-    if (old === null) return typeByExtension(key);
-    return forNewContent(Number(old.get(TAG_COUNT)) > 0 ? await this.#withTags(key, old) : old);
+    const { own = NO_HEADERS, inherits = false, isRewrite = false } = wanted ?? {};
+    const old = inherits ? await orNull(this.#bucket.look(key)).catch(nullIfRefused) : null;
+    if (old === null) return own.size > 0 ? own : typeByExtension(key);
+    const headers = own.size > 0 ? own : await this.#inherited(key, old, isRewrite);
+    return new Map([...headers, ...kmsHeadersOf(old)]);
+  }
+
+  async #inherited(key: string, old: Look, isRewrite: boolean): Promise<ObjectHeaders> {
+    const headers = headersIn(Object.entries(old.headers));
+    const needsTags = !isRewrite && Number(headers.get(TAG_COUNT)) > 0;
+    return forNewContent(needsTags ? await this.#withTags(key, headers) : headers, isRewrite);
   }
 
   /** Null when the key has no object, or another version. */

@@ -47,6 +47,8 @@ type Answer = {
 };
 
 const ATTEMPTS_MAX = 4;
+const BEYOND_ASCII = /\P{ASCII}/u;
+const ASKS_FOR_SUBRESOURCE = /^(GetObjectTagging|ListObjectAnnotations)/;
 const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 /** The name of the first element of a document. */
 const ROOT = /<(?:\w+:)?(\w+)/;
@@ -80,6 +82,7 @@ export async function load(options: S3Options): Promise<Loaded> {
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
   for (const one of [client, once]) {
     noticeErrors(one);
+    sendHeadersAsUtf8(one);
     if (onRequest !== undefined) beforeSending(one, onRequest);
     if (options.paysRequests === true) beforeSigning(one, acceptCharges);
     if (isBucketEndpoint) beforeSigning(one, dropBucketFromPath);
@@ -101,6 +104,25 @@ function beforeSending(client: Client, notify: () => void): void {
       return next(args);
     },
     { step: "deserialize", name: "requestCounter", priority: "low" },
+  );
+}
+
+/** Signers hash a header as UTF-8, while Node sends each of its characters as one byte. */
+function sendHeadersAsUtf8(client: Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const request = args.request as Unsigned; // as all of the SDK's
+      const wide = Object.entries(request.headers).filter(([, text]) => BEYOND_ASCII.test(text));
+      if (wide.length === 0) return next(args);
+      const encoded = wide.map(([name, text]) => [name, Buffer.from(text).toString("latin1")]);
+      // A copy, since a retry signs the original again.
+      const headers = { ...request.headers, ...Object.fromEntries(encoded) };
+      const copy = Object.assign(Object.create(Object.getPrototypeOf(request)), request, {
+        headers,
+      });
+      return next({ ...args, request: copy });
+    },
+    { step: "deserialize", name: "headerEncoder", priority: "low" },
   );
 }
 
@@ -159,10 +181,10 @@ function noticeErrors(client: Client): void {
         const result = await next(args);
         const response = result.response as Answer; // as in Node
         if (response.statusCode !== 200) return result;
-        // A server without tags may send the object instead.
-        if (commandName.startsWith("GetObjectTagging") && "etag" in response.headers) {
+        // A server without tags or annotations may send the object instead.
+        if (ASKS_FOR_SUBRESOURCE.test(commandName) && "etag" in response.headers) {
           response.body.destroy();
-          throw new RockpoolError("UNIMPLEMENTED", "The store has no tags");
+          throw new RockpoolError("UNIMPLEMENTED", "The store does not know this call");
         }
         if (!ANSWERED_IN_XML.test(commandName)) {
           if (!isProxyPage(response)) return result;

@@ -64,11 +64,13 @@ function nullIfChanged(error: unknown): null {
   throw error;
 }
 
+type Copier = Pick<S3Copier, "copy"> & Partial<Pick<S3Copier, "finishCopy">>;
+
 export class S3Mover {
   readonly #bucket: ObjectBucket;
-  readonly #copier: Pick<S3Copier, "copy">;
+  readonly #copier: Copier;
 
-  constructor(bucket: ObjectBucket, copier: Pick<S3Copier, "copy">) {
+  constructor(bucket: ObjectBucket, copier: Copier) {
     this.#bucket = bucket;
     this.#copier = copier;
   }
@@ -86,6 +88,7 @@ export class S3Mover {
     const { copy, replaces, confirm } = how;
     let moved = object;
     let place = replaces;
+    if (copy !== null) await this.finishCopy(from, { key: to, etag: copy });
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
       this.#requireRemovable(from, moved);
       const made: string | null =
@@ -107,6 +110,11 @@ export class S3Mover {
       moved = now;
     }
     throw this.busy(from);
+  }
+
+  /** For a copy of an earlier attempt, which may have been cut off before its annotations. */
+  async finishCopy(from: string, { key, etag }: Pick<ListedKey, "key" | "etag">): Promise<void> {
+    await this.#copier.finishCopy?.(from, key, etag);
   }
 
   /** A temporary object is hidden, so its file has moved even if the store refuses to remove it. */
@@ -217,9 +225,10 @@ export class S3Mover {
   async #requireCopy(from: string, source: S3Object | null, there: Compared): Promise<Copy> {
     // Another leader may be moving the same: it has made the copy, and removed the original.
     if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
-    if (await this.isCopyOf(there, { ...source, key: from }))
-      return { etag: there.etag, isOwn: false };
-    throw exists(`/${there.key}`, IN_THE_WAY);
+    if (!(await this.isCopyOf(there, { ...source, key: from })))
+      throw exists(`/${there.key}`, IN_THE_WAY);
+    await this.finishCopy(from, there);
+    return { etag: there.etag, isOwn: false };
   }
 
   busy(key: string): RockpoolError {

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { ObjectHeaders } from "../../common/object_headers.ts";
+import { ENCRYPTION, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { Staged, StagedObject } from "../../common/staging.ts";
 import { mustResend } from "../../common/staging.ts";
 import type { Publishable, PutOrder } from "../capabilities.ts";
@@ -144,6 +144,8 @@ export class Publication {
     const etag = await (condition === "nothing"
       ? ifAbsent(this.#bucket, this.#key, (replaces) => this.#request(replaces))
       : this.#request(condition));
+    const mayHaveKey = this.#staged.kind === "upload" || this.#headers.has(ENCRYPTION);
+    if (!mayHaveKey) this.#bucket.noteWithoutKey?.(etag);
     return etag || ((await this.#bucket.head(this.#key))?.etag ?? "");
   }
 

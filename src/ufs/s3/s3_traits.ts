@@ -22,6 +22,9 @@ export type BucketTraits = {
   /** The size of all parts but the last, where they must be equal; null: parts grow. */
   readonly equalPartBytes: number | null;
   readonly hasTags: boolean;
+  readonly hasAnnotations: boolean;
+  /** Objects may have KMS keys of their own, which only a HEAD tells. */
+  readonly hasKms: boolean;
   /** It would decompress an object with a `Content-Encoding`, which could then not be read. */
   readonly unpacks: boolean;
 };
@@ -32,17 +35,23 @@ const S3: BucketTraits = {
   deletesVersionsInBulk: true,
   equalPartBytes: null,
   hasTags: true,
+  hasAnnotations: true,
+  hasKms: true,
   unpacks: false,
 };
+const COMPATIBLE: BucketTraits = { ...S3, hasAnnotations: false, hasKms: false };
 const CREATE_ONLY: BucketTraits = {
-  ...S3,
+  ...COMPATIBLE,
   conditions: { version: "unreliable", completion: "unreliable" },
 };
 
 export const TRAITS = {
   s3: S3,
-  b2: { ...S3, conditions: { create: "refused", completion: "refused", version: "refused" } },
-  r2: { ...S3, equalPartBytes: 64 * 1024 * 1024, hasTags: false, unpacks: true },
+  b2: {
+    ...COMPATIBLE,
+    conditions: { create: "refused", completion: "refused", version: "refused" },
+  },
+  r2: { ...COMPATIBLE, equalPartBytes: 64 * 1024 * 1024, hasTags: false, unpacks: true },
   // A condition names a generation, which only a HEAD tells.
   gs: { ...CREATE_ONLY, completesInPlace: false, deletesVersionsInBulk: false, hasTags: false },
   // Uncommitted blocks belong to all writers of a name, and only a HEAD shows a lease.
@@ -56,6 +65,6 @@ export function traitsOf(scheme: keyof typeof TRAITS, endpoint: string): BucketT
   const host = URL.canParse(endpoint) ? new URL(endpoint).hostname : "";
   if (host.endsWith(".backblazeb2.com")) return TRAITS.b2;
   if (scheme === "s3" && host === "storage.googleapis.com")
-    return { ...S3, hasTags: false, unpacks: true };
+    return { ...COMPATIBLE, hasTags: false, unpacks: true };
   return host.endsWith(".r2.cloudflarestorage.com") ? TRAITS.r2 : TRAITS[scheme];
 }

@@ -99,7 +99,7 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
   const replaced = targetOf(to)?.id === file.id ? null : targetOf(to);
   if (lease.placement === "rewrite" && replaced !== null && command.mode !== null)
     checkOwner(context.principal, replaced, target);
-  const published = publishedInode({ lease, file, to, replaced }, command);
+  const published = publishedInode({ lease, file, to, replaced }, command, view.rules());
   if (published.xattr !== file.xattr) checkXattrSize(target, published.xattr);
   const changesStore =
     ufsLengthBytes !== null || (published.replaces.length > 0 && !keepsStored(lease, command));
@@ -117,10 +117,11 @@ function withRightsOfOpen(context: CheckContext, file: FileInode, to: Walk): Che
 function publishedInode(
   { lease, file, to, replaced }: Pick<PublishPlan, "lease" | "file" | "to" | "replaced">,
   { xattr, mode, ttlMs }: Publish,
+  rules: number,
 ): FileInode {
   const there = targetOf(to);
   const own = lease.placement === "rewrite" ? withExtras(file, { rewrites: undefined }) : file;
-  const next = replaced === null ? own : inheriting(lease, replaced, own);
+  const next = replaced === null ? own : inheriting(lease, replaced, own, rules);
   return {
     ...next,
     parentId: (to.inodes[to.names.length - 1] as Inode).id, // the check saw it exist
@@ -134,9 +135,14 @@ function publishedInode(
 }
 
 /** A file with what it takes over from the one that it replaces. */
-function inheriting({ placement, shadowed }: Lease, old: Inode, file: FileInode): FileInode {
+function inheriting(
+  { placement, shadowed }: Lease,
+  old: Inode,
+  file: FileInode,
+  rules: number,
+): FileInode {
   if (placement === "named") return file;
-  if (placement === "rewrite") return asNextVersion(old, file);
+  if (placement === "rewrite") return asNextVersion(old, file, rules);
   if (shadowed === null) return succeeding(old, file);
   // A chmod or chown during the write has reached the old file.
   const owner = old.owner === shadowed.owner ? file.owner : old.owner;
@@ -147,7 +153,7 @@ function inheriting({ placement, shadowed }: Lease, old: Inode, file: FileInode)
   return succeeding(old, withSpecialBits({ ...file, owner, group, mode, acl }, bits));
 }
 
-function asNextVersion(old: Inode, file: FileInode): FileInode {
+function asNextVersion(old: Inode, file: FileInode, rules: number): FileInode {
   const { specialBits, atime, setMs } = old.extras ?? {};
   return {
     ...withExtras(file, { nodeId: nodeIdOf(old), specialBits, atime, setMs }),
@@ -163,7 +169,7 @@ function asNextVersion(old: Inode, file: FileInode): FileInode {
     ttlAction: old.ttlAction,
     replicationMin: old.replicationMin,
     replicationMax: old.replicationMax,
-    xattr: { ...xattrForNewContent(old.xattr), ...file.xattr },
+    xattr: { ...xattrForNewContent(old.xattr, { isRewrite: true, rules }), ...file.xattr },
   };
 }
 

@@ -2,17 +2,34 @@
  * The extended attributes that a file keeps when its bytes change. Pure.
  *
  * Rockpool's own describe one version, except for what S3 clients have said of an object: its
- * headers, metadata, tags and locks stay (src/s3/attributes.ts has the format).
+ * locks stay, and the headers, metadata and tags that survive the change (common/object_headers.ts;
+ * src/s3/attributes.ts has the format).
  * @module
  */
+import { META, survivesChange } from "../../../common/object_headers.ts";
+
 type Xattr = Readonly<Record<string, Uint8Array>>;
 
 export const OBJECT = "rockpool.s3";
 const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 
-export function xattrForNewContent(old: Xattr): Xattr {
+type Change = { readonly isRewrite: boolean; readonly rules: number };
+
+function surviving([name, value]: [string, unknown], { isRewrite }: Change): [string, unknown][] {
+  if (isRewrite && (name === "tags" || name === "meta")) return [];
+  if (name !== "headers" && name !== "meta") return [[name, value]];
+  const prefix = name === "meta" ? META : "";
+  const kept = Object.entries(Object(value)).filter(([key]) =>
+    survivesChange(prefix + key, isRewrite),
+  );
+  return [[name, Object.fromEntries(kept)]];
+}
+
+export function xattrForNewContent(old: Xattr, change: Change): Xattr {
   const kept = Object.entries(old).filter(([name]) => !name.startsWith("rockpool."));
-  const fields = fieldsOf(old[OBJECT]).filter(([name]) => !OF_BYTES.includes(name));
+  const fields = fieldsOf(old[OBJECT])
+    .filter(([name]) => !OF_BYTES.includes(name))
+    .flatMap((field) => (change.rules >= 15 ? surviving(field, change) : [field]));
   // One field is the version of the format.
   if (fields.length > 1)
     kept.push([OBJECT, new TextEncoder().encode(JSON.stringify(Object.fromEntries(fields)))]);

@@ -99,6 +99,8 @@ export class Bucket implements Store {
         const kept = input.Delete?.Objects.filter(({ Key, ETag }) => !this.#delete(Key, ETag));
         return { Errors: kept?.map(({ Key }) => ({ Key, Code: "PreconditionFailed" })) };
       }
+      case "ListObjectAnnotations":
+        return {};
       case "ListObjectsV2":
         return this.#list(input);
       case "CreateMultipartUpload": {
