@@ -77,13 +77,13 @@ export const PLANTED_BUGS = [
     replace: "replaces: true,",
   },
   {
-    name: "headerPatchedAfterPublication",
+    name: "fullSpoolCommitsMidway",
     fix: "471cf4aa",
     plot: "writeBack",
     seed: 1,
-    file: "src/fuse/files/upload.ts",
-    find: "this.#out.amend(patch)",
-    replace: "false",
+    file: "src/fuse/files/open_file.ts",
+    find: 'answering(draft.spill(), { NOT_FOUND: "ESTALE" })',
+    replace: "this.#commit({ isEarly: true })",
   },
   {
     name: "conflictPassesFsync",

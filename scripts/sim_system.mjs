@@ -97,7 +97,7 @@ const SCALED = [
   ["src/client/session/directory_cache.ts", "AGE_MS_MAX", 20_000],
   ["src/master/namespace/directory_leases.ts", "PAGE_CHILDREN", 4],
   ["src/master/leader/sync/directory_renewals.ts", "UNLISTED_NAMES_MIN", 4],
-  ["src/client/write/file_out_stream.ts", "RENEW_MS", 2000],
+  ["src/client/write/detached_file.ts", "RENEW_MS", 2000],
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
   ["src/fuse/files/scratch.ts", "MEMORY_BYTES_MAX", 6000],

@@ -79,6 +79,7 @@ import { Sessions } from "./session/sessions.ts";
 import { addressKey } from "./workers/block_policy.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
+import { type DetachedFile, HeldLease } from "./write/detached_file.ts";
 import { writeTypeWith } from "./write/encrypted_writes.ts";
 import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
 import { openForWriting } from "./write/open_for_writing.ts";
@@ -380,6 +381,11 @@ export class FileSystem {
       throwIfAborted(signal);
     }
     return out;
+  }
+
+  /** Takes over the lease of a file; see `FileOutStream.detach`. */
+  holdLease(file: DetachedFile): HeldLease {
+    return new HeldLease(this.#context, file);
   }
 
   /** Completes a file whose writer was killed, at another path; see {@link completeAbandoned}. */

@@ -426,7 +426,7 @@ export class MasterClient {
 
   /** @throws RockpoolError NOT_FOUND for another file; ALREADY_EXISTS when it is complete */
   async removeIncomplete(
-    { path, id: writtenFileId, ufsPath = "" }: WrittenFile,
+    { path, id: writtenFileId, ufsPath = "", receipt }: WrittenFile,
     signal: Signal,
   ): Promise<void> {
     const commonOptions = { ...this.#commonOptions(), writtenFileId };
@@ -436,6 +436,7 @@ export class MasterClient {
       alluxioOnly: true,
       unchecked: true,
       stagingPath,
+      receipt,
       commonOptions,
     };
     await this.#port.unary(FILES.Remove, { path, options }, signal);

@@ -101,6 +101,8 @@ export type WrittenFile = {
   readonly path: string;
   readonly id?: bigint;
   readonly ufsPath?: string;
+  /** For a removal: that of the multipart upload which is to be aborted. */
+  readonly receipt?: string | undefined;
 };
 
 /** A path as a client has seen it. */

@@ -34,6 +34,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "The commit interval also applies to a file that is being rewritten, as by `program > log`. Its old version is then replaced before the close",
   }),
+  retainsWriteThrough: keySpec("rockpool.mount.write.through.replica.enabled", BOOLEAN, "true", {
+    scope: "CLIENT",
+    doc: "Workers keep all bytes of an open write-through, so that its program can go back to them, and the mount can restart",
+  }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",
     doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",

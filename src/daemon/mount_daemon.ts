@@ -226,6 +226,7 @@ class MountDaemon implements Daemon {
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       followsRewrites: configuration.get(MountKeys.followsRewrites),
+      retainsWriteThrough: configuration.get(MountKeys.retainsWriteThrough),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
         label: `${hostname()}:${this.#folder}`,

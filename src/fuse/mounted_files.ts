@@ -77,6 +77,8 @@ export type MountParts = {
   readonly commitIntervalMs?: number;
   /** That also holds for a file that is being rewritten; default: no. */
   readonly followsRewrites?: boolean;
+  /** Default: true. */
+  readonly retainsWriteThrough?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
   /** For a mount that outlives its process. */
@@ -155,6 +157,7 @@ export class MountedFiles {
         recorder,
         commitIntervalMs,
         followsRewrites: parts.followsRewrites === true,
+        retainsWriteThrough: parts.retainsWriteThrough !== false,
       },
       external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),

@@ -129,6 +129,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CreateFilePOptions 1022 is_rewrite optional bool -",
   "field alluxio.grpc.file.CreateFilePOptions 1023 is_replayable optional bool -",
   "field alluxio.grpc.file.DeletePOptions 1020 staging_path optional string -",
+  "field alluxio.grpc.file.DeletePOptions 1021 receipt optional string -",
   "field alluxio.grpc.file.CreateFilePResponse 1020 is_named optional bool -",
   "field alluxio.grpc.file.CreateFilePResponse 1021 is_lazy optional bool -",
   "field alluxio.grpc.file.CompleteFilePOptions 1020 seen repeated alluxio.grpc.file.SeenPath -",

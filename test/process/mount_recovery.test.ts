@@ -165,7 +165,7 @@ describe("a mount that recovers", { skip }, () => {
     await session.close();
   });
 
-  test("a file whose first content is lost cannot be moved into place", async (t) => {
+  test("a file whose first content is lost keeps its name, and cannot be moved into place", async (t) => {
     await mounted.files.writeFile("/first/report", "old");
     await mounted.files.writeFile("/first/empty", "");
     const [run, names] = [program(t, "/first"), ["new", "empty"]];
@@ -173,11 +173,19 @@ describe("a mount that recovers", { skip }, () => {
       await run.must(`write(${name} := open('${name}', O_WRONLY | O_CREAT | O_TRUNC), b'lost')`);
     await replaceBy("SIGKILL");
     for (const name of names) {
-      assert.equal(await run(`close(${name})`), "EIO");
-      assert.equal(await run(`rename('${name}', 'report')`), "ENOENT");
+      assert.equal(await run(`open('${name}', O_WRONLY | O_CREAT | O_EXCL)`), "EEXIST");
+      for (const call of [`close(${name})`, `open('${name}', O_RDONLY)`])
+        assert.equal(await run(call), "EIO", call);
+      for (const call of ["rename", "link"])
+        assert.equal(
+          await run(`${call}('${name}', '${call === "link" ? "other" : "report"}')`),
+          "EIO",
+        );
     }
-    assert.deepEqual(await readdir(at("/first")), ["report"]);
+    assert.deepEqual(await readdir(at("/first")), ["empty", "new", "report"]);
     assert.equal(await text("/first/report"), "old");
+    assert.equal((await mounted.files.getStatus("/first/new")).persistence, "NOT_PERSISTED");
+    await run.must("close(open('new', O_WRONLY | O_TRUNC))", "rename('new', 'report')");
   });
 
   test("an upgrade loses no write, and publishes no unfinished rewrite", async (t) => {
@@ -203,6 +211,8 @@ describe("a mount that recovers", { skip }, () => {
     });
     for (const name of ["small", "spooled", "streamed"])
       assert.equal(await text(`/up/${name}`), "old");
+    for (const name of ["fresh", "large"])
+      assert.equal((await mounted.files.getStatus(`/up/${name}`)).isCompleted, false, name);
     assert.equal(await run("pread(temp, 9, 0), close(temp)"), "(b'temp', None)");
     for (const name of Object.keys(flags)) {
       await run.must(`write(${name}, b'b'), close(${name})`);

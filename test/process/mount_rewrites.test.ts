@@ -46,11 +46,28 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     await assert.rejects(fallocate("--punch-hole", "-l", "1"), /supported/);
   });
 
-  test("a write-through with a patched header is stored as one version", async () => {
+  test("a rewrite that overflows the spool and is read back shows only at its close", async () => {
+    await mounted.unmount(0);
+    await mounted.mount(0, "-Drockpool.mount.spool.size=2MB");
+    for (const flags of ["w+", "r+"]) {
+      const [old, bytes] = [randomBytes(5_000_000), randomBytes(5_000_000)];
+      await mounted.files.writeFile("/model", old, { isOverwrite: true });
+      const file = await open(at("/model"), flags);
+      for (const pass of [Buffer.alloc(bytes.length), bytes])
+        await file.write(pass, 0, pass.length, 0);
+      assert.ok(bytes.equals(await readFile(at("/model"))), flags);
+      assert.ok(old.equals(await mounted.files.readFile("/model")), flags);
+      await file.close();
+      assert.ok(bytes.equals(await mounted.files.readFile("/model")), flags);
+    }
+  });
+
+  test("a write-through with a patched header needs no spool, and is stored as one version", async () => {
     await mounted.unmount(0);
     const options = [
       "alluxio.user.file.writetype.default=THROUGH",
       "rockpool.mount.commit.interval=1h",
+      "rockpool.mount.spool.size=1",
     ];
     await mounted.mount(0, ...options.map((option) => `-D${option}`));
     for (const flags of ["wx", "w"]) {

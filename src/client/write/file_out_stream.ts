@@ -21,11 +21,10 @@ import type { CreatedFile, Publication } from "../master_options.ts";
 import { AS_KNOWN } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { closed, mayBeThere } from "./closed.ts";
+import { type DetachedFile, RENEW_MS } from "./detached_file.ts";
 import { FileWriter, type WriteOptions } from "./file_writer.ts";
 import { type LeaseOptions, writeReplayable } from "./small_files.ts";
 
-/** Far less than the ten minutes after which a lease can expire. */
-const RENEW_MS = 2 * 60_000;
 const NO_BYTES = new Uint8Array(0);
 /** Bytes that wait while a chunk is sent. */
 const WAITING_BYTES = 1024 * 1024;
@@ -48,6 +47,7 @@ export class FileOutStream extends Writable {
   /** The current chunk. Its streams must end before the file is removed. */
   #current: Promise<unknown> = Promise.resolve();
   #isCompleting = false;
+  #isDetached = false;
   #change: Promise<void> | null = null;
   readonly #hasLease: boolean;
   /** The options with which `end` publishes the file. */
@@ -149,6 +149,31 @@ export class FileOutStream extends Writable {
   }
 
   /**
+   * Has workers keep all bytes until the file is complete, as `detach` needs. Blocks without room
+   * in the cache overflow to the under store, except with MUST_CACHE. For THROUGH, it must precede
+   * the first write.
+   */
+  retainBlocks(): void {
+    this.#writer.retainBlocks();
+  }
+
+  /**
+   * Ends the stream without a publication, and leaves its lease to the caller, who must pass the
+   * result to `FileSystem.holdLease`. After a rejection, `destroy` the stream.
+   * @throws RockpoolError DATA_LOSS when workers lack some of the bytes
+   */
+  async detach(): Promise<DetachedFile> {
+    if (!this.#hasLease) throw needsLeases(this.status.path);
+    await this.#drain();
+    const detaching = this.#writer.detach();
+    this.#current = detaching;
+    const detached = await detaching;
+    this.#isDetached = true;
+    this.destroy();
+    return detached;
+  }
+
+  /**
    * Makes sure that workers still have the blocks, as the end of the stream does. For a complete
    * file that is not persisted, before it replaces another one.
    * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when its worker stays away
@@ -235,7 +260,7 @@ export class FileOutStream extends Writable {
    * Determines the file's fate within a bounded time. @throws the error that prevented its removal
    */
   async #settle(): Promise<void> {
-    if (this.#fate === "complete") return;
+    if (this.#fate === "complete" || this.#isDetached) return;
     const { settleMs } = this.#context.patience;
     if (this.#isCompleting) await quiet(this.#current, settleMs);
     if (this.#hasCompleted()) return;

@@ -13,6 +13,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { parentOf, parsePath } from "../../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
+import { decodeReceipt } from "../../common/staging.ts";
 import { formatSize } from "../../common/units.ts";
 import { blocksForgotten } from "../../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
@@ -23,6 +24,7 @@ import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from ".
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
+import { type DetachedFile, withBlocks } from "./detached_file.ts";
 import { requireEncryption } from "./encrypted_writes.ts";
 import { warnOfFewerCopies } from "./fewer_copies.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
@@ -49,7 +51,7 @@ export class FileWriter {
   readonly #file: FileStatus;
   readonly #writeType: WriteType;
   readonly #persistWaitMs: number;
-  readonly #mayOverflow: boolean;
+  #mayOverflow: boolean;
   /** Workers that get each block. */
   readonly #copyCount: number;
   /** The fewest that have committed one. */
@@ -75,7 +77,7 @@ export class FileWriter {
   #sentBytes = 0;
   /** Length for which quotas have room, as far as is known. */
   #roomBytes: number;
-  #blockCount = 0;
+  readonly #blockIds: bigint[] = [];
   /** That of the amendment. */
   #revision = 0;
   /** The block that came with the file, until it is used. */
@@ -125,6 +127,16 @@ export class FileWriter {
 
   get encryption(): string | null {
     return this.#ufs?.encryption?.algorithm ?? null;
+  }
+
+  get #blockCount(): number {
+    return this.#blockIds.length;
+  }
+
+  /** See `FileOutStream.retainBlocks`. */
+  retainBlocks(): void {
+    this.#isCaching ||= this.#sentBytes === 0;
+    this.#mayOverflow = this.#writeType !== "MUST_CACHE";
   }
 
   /** The caller may reuse the memory of the bytes when the promise resolves. */
@@ -224,8 +236,11 @@ export class FileWriter {
     return this.#sealed;
   }
 
-  async #seal(): Promise<void> {
-    await Promise.all([this.#ufs?.close(this.#isAlong), this.#cache(() => this.#finishBlocks())]);
+  /**
+   * @param isAlong the completion will tell the masters of the block that the store's worker has
+   */
+  async #seal(isAlong = this.#isAlong): Promise<void> {
+    await Promise.all([this.#ufs?.close(isAlong), this.#cache(() => this.#finishBlocks())]);
     requireEncryption(this.#file, this.#encryption, this.#ufs?.encryption ?? null);
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
@@ -251,6 +266,19 @@ export class FileWriter {
     if (this.#revision === 0) return false;
     await this.requireBlocks(); // a worker may have died during a long amendment
     return true;
+  }
+
+  /** Seals the file, and commits its last block, which no completion is going to do. */
+  async detach(): Promise<DetachedFile> {
+    await this.sendRest();
+    await this.#cache(() => this.#commitBlock());
+    if (this.#lengthBytes > 0) this.#sealed ??= this.#seal(false);
+    await this.#sealed;
+    const receipt = this.#ufs?.contentHash ?? "";
+    return {
+      status: await withBlocks(this.#context, this.#file, this.#blockIds, this.#lengthBytes),
+      ...(decodeReceipt(receipt)?.staged.kind === "upload" && { receipt }),
+    };
   }
 
   /** Completes a sealed file. Can be repeated after a rejection. */
@@ -346,7 +374,7 @@ export class FileWriter {
       }));
     this.#firstBlockId = null;
     this.#blockId = id;
-    this.#blockCount += 1;
+    this.#blockIds.push(id);
     return blockCommand(id, {
       spaceBytes: this.#file.blockSizeBytes,
       isPinned: this.#writeType === "ASYNC_THROUGH",

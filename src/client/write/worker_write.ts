@@ -262,7 +262,10 @@ export class PlacedWrite {
 
   /** Has the worker also store what follows as a block; null: only in the under store. */
   async beginBlock(command: WriteRequestCommandInit | null): Promise<void> {
-    const encoded = WriteRequest.encode({ command: command ?? NO_BLOCK });
+    // Within such a stream, workers know only one type of command.
+    const fallback = command?.type === RequestType.UFS_FALLBACK_BLOCK;
+    const along = fallback ? { ...command, ...OVERFLOWING_ALONG } : command;
+    const encoded = WriteRequest.encode({ command: along ?? NO_BLOCK });
     await this.write({ ...NO_BYTES, encoded: Buffer.from(encoded) });
   }
 
@@ -450,6 +453,10 @@ export class PlacedWrite {
 
 const NO_BYTES = { lengthBytes: 0, keep: () => true, forget: () => {}, release: () => {} };
 const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id: -1n };
+const OVERFLOWING_ALONG = {
+  type: RequestType.ALLUXIO_BLOCK,
+  createUfsBlockOptions: { fallback: true },
+};
 
 /** The first message of a block's stream. */
 export function blockCommand(

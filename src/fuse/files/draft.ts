@@ -7,17 +7,18 @@
  * | only writes by O_APPEND  | `appendFile`    | they go to the end of the new version       |
  * | anything else            | `patchFile`     | ESTALE                                      |
  *
- * A long whole version is streamed while it is written. Writes into the part that is sent already
- * stay in the buffer, and amend the version before it is published. A write-through is sent again
- * instead (stream_copy.ts).
+ * Until the commit, bytes that leave this host stay under a write lease (leased_bytes.ts). A long
+ * whole version is streamed while it is written. Writes into the part that is sent already stay in
+ * the buffer, and amend the version before it is published. A stream that cannot go on or be
+ * amended is detached: it becomes the base of the buffer, and both are sent again as one version.
  * @module
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../client/file_status.ts";
-import type { EditOptions, FileSystem } from "../../client/file_system.ts";
+import type { CreateFileOptions, EditOptions, FileSystem } from "../../client/file_system.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
-import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
+import { writeReplayable } from "../../client/write/small_files.ts";
 import { hasReason, ignoring, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
@@ -28,9 +29,11 @@ import { isSameContent } from "../names/addressing.ts";
 import { SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
-import type { SavedDraft } from "../recovery/rows.ts";
+import type { SavedDraft, SavedLease } from "../recovery/rows.ts";
 import { changedMsOf, hasAttributes, withDeferred } from "./deferred_attributes.ts";
+import { LeasedBytes } from "./leased_bytes.ts";
 import type { Spool } from "./scratch.ts";
+import { isMarkedUnfinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 import { type Base, NO_BASE, WriteBuffer } from "./write_buffer.ts";
@@ -40,8 +43,12 @@ const ATTEMPTS_MAX = 50;
 /** A commit waits this long for the host that has just created the file. */
 const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
 
-/** For a state that must not reach the store. The next commit queues the file. */
-export const UNQUEUED = { persistWaitMs: -1 } as const;
+export type DraftParts = {
+  readonly view: View;
+  readonly spool: Spool;
+  /** Workers keep the blocks of a write-through until its commit, so that it can be detached. */
+  readonly retainsWriteThrough: boolean;
+};
 
 export type Committed = {
   readonly status: FileStatus;
@@ -70,23 +77,30 @@ export class Draft {
   readonly buffer: WriteBuffer;
   readonly #view: View;
   readonly #spool: Spool;
+  readonly #retainsWriteThrough: boolean;
   readonly #node: Node;
   readonly #begunMs = performance.now();
   #upload: Upload | null;
   /** The session of the locks under which it was written. */
   #fence: bigint | undefined;
-  /** During a handover, a temporary file stands for the stream. */
-  #prefix: FileStatus | null = null;
+  /** The user of the upload's lease. */
+  #holder: Identity;
+  /** A detached stream, over which the buffer lies. */
+  #base: LeasedBytes | null = null;
+  /** The detached upload of a new file. It holds the name until the commit replaces it. */
+  #creation: LeasedBytes | null = null;
 
   /** @param created the upload of a new file */
   constructor(
-    { view, spool }: { readonly view: View; readonly spool: Spool },
+    { view, spool, retainsWriteThrough }: DraftParts,
     node: Node,
     author: Identity,
     created: Upload | null = null,
   ) {
     this.#view = view;
     this.#spool = spool;
+    this.#retainsWriteThrough = retainsWriteThrough;
+    this.#holder = author;
     this.#node = node;
     this.author = author;
     this.buffer = new WriteBuffer(spool);
@@ -95,11 +109,25 @@ export class Draft {
   }
 
   get isNew(): boolean {
+    return this.mayDefer || this.#creation !== null;
+  }
+
+  get mayDefer(): boolean {
     return this.#upload?.isNamed === true;
   }
 
+  /** The bytes below the buffer, if they are not those of the committed version. */
+  get base(): Base | null {
+    return this.#base;
+  }
+
+  /** Whether workers hold some of it outside a stream. */
+  get hasLeases(): boolean {
+    return this.#base !== null || this.#creation !== null || this.buffer.hasSpilled;
+  }
+
   get isWhole(): boolean {
-    return this.#upload !== null || this.#prefix !== null || this.buffer.replacesAll;
+    return this.#upload !== null || this.#base !== null || this.isNew || this.buffer.replacesAll;
   }
 
   /** The upload, once it has bytes. The buffer then lies over those. */
@@ -108,7 +136,7 @@ export class Draft {
   }
 
   lengthOver(base: FileStatus): number {
-    return this.buffer.lengthOver((this.#prefix ?? this.stream ?? base).lengthBytes);
+    return this.buffer.lengthOver((this.stream ?? this.#base ?? base).lengthBytes);
   }
 
   touch(writer: Identity): void {
@@ -127,7 +155,8 @@ export class Draft {
   }
 
   async truncate(lengthBytes: number): Promise<void> {
-    if (lengthBytes === 0 && !this.isNew) await this.#dropUpload();
+    if (lengthBytes === 0 && !this.mayDefer)
+      await Promise.all([this.#dropUpload(), this.#dropBase()]);
     this.buffer.truncate(lengthBytes);
     this.isSequential = lengthBytes === 0 && this.stream === null;
     this.isAppendOnly = false;
@@ -141,6 +170,8 @@ export class Draft {
 
   /** Whether `streamTail` would free some of the buffer. */
   get hasTail(): boolean {
+    // Only a sequential writer is unlikely to need its stream detached, and sent, once more.
+    if (this.#base !== null) return this.isSequential;
     const sentBytes = this.stream?.lengthBytes ?? 0;
     return !this.buffer.cuts(sentBytes) && this.buffer.writtenEndBytes > sentBytes;
   }
@@ -149,48 +180,99 @@ export class Draft {
   async streamTail(endBytes = this.buffer.writtenEndBytes): Promise<void> {
     this.#upload ??= await this.#stage();
     const [upload, buffer] = [this.#upload, this.buffer];
-    const [sentBytes, lengthBytes] = [upload.lengthBytes, buffer.lengthOver(0)];
-    if (sentBytes === 0 && upload.isWriteThrough) await upload.keepCopy(this.#spool);
-    await upload.fill(buffer, NO_BASE, endBytes);
+    const base = this.#base ?? NO_BASE;
+    const [sentBytes, lengthBytes] = [upload.lengthBytes, buffer.lengthOver(base.lengthBytes)];
+    if (upload.isWriteThrough && this.#retainsWriteThrough) upload.retainBlocks();
+    await upload.fill(buffer, base, this.#base === null ? endBytes : lengthBytes);
+    await this.#dropBase();
     if (buffer.cuts(sentBytes)) return;
     await buffer.dropFrom(sentBytes);
     if (lengthBytes > upload.lengthBytes) buffer.extend(lengthBytes);
   }
 
-  async #commitStream(stream: Upload, options: EditOptions): Promise<Committed> {
-    const copy = this.buffer.changes(stream.lengthBytes) ? await stream.copy() : null;
-    if (copy !== null) {
-      mark("mount.streamSentAgain");
-      this.#upload = null;
-      return this.#commitWhole(copy, options).finally(() => stream.discard());
-    }
-    await this.streamTail(this.buffer.lengthOver(0));
-    const isWhole = this.buffer.isEmpty || (await stream.amend(this.buffer.asPatch()));
-    if (isWhole && !this.buffer.isEmpty) mark("mount.streamAmended");
-    const status = await this.#publish(stream, isWhole ? options : UNQUEUED);
-    this.#upload = null;
-    return isWhole ? { status, isMerged: false } : this.#edit(status, options);
+  /** Moves the buffer's pages to workers. */
+  spill(): Promise<void> {
+    const { cluster } = this.#view;
+    return this.buffer.spill(async (pages) => {
+      const { upload, holder } = await this.#begin(async (files, path) => {
+        const isCacheOnly = (await files.writeTypeAt(path)) === "MUST_CACHE";
+        return { writeType: isCacheOnly ? "MUST_CACHE" : "ASYNC_THROUGH" };
+      });
+      try {
+        upload.retainBlocks();
+        await upload.fill(new WriteBuffer(this.#spool), pages);
+        mark("mount.pagesSpilled");
+        this.#makeRoomFor(this.#upload);
+        return await LeasedBytes.hold(cluster, { ...(await upload.detach()), holder });
+      } finally {
+        await upload.discard();
+      }
+    });
   }
 
-  #stage(lease: LeaseOptions = {}): Promise<Upload> {
+  /** The draft's leased bytes must not take the room of the version that is made of them. */
+  #makeRoomFor(upload: Upload | null): void {
+    if (upload?.isWriteThrough === false) upload.retainBlocks();
+  }
+
+  /**
+   * Ends the upload without a publication. Its bytes can be read then, also by the next process.
+   */
+  async detach(): Promise<void> {
+    const upload = this.#upload;
+    if (upload === null) return;
+    const saved = { ...(await upload.detach()), holder: this.#holder };
+    const bytes = await LeasedBytes.hold(this.#view.cluster, saved);
+    mark("mount.streamDetached");
+    invariant(this.#base === null, "a stream has taken in the base before it");
+    this.#upload = null;
+    this.#base = bytes;
+    if (upload.isNamed) this.#creation = bytes;
+  }
+
+  /** @returns null when it cannot be amended, and is detached */
+  async #commitStream(stream: Upload): Promise<Committed | null> {
+    const isFixed = stream.isWriteThrough && this.buffer.changes(stream.lengthBytes);
+    if (!isFixed) await this.streamTail(this.buffer.lengthOver(0));
+    if (!this.buffer.isEmpty) {
+      if (isFixed || !(await stream.amend(this.buffer.asPatch())))
+        return this.detach().then(() => null);
+      mark("mount.streamAmended");
+    }
+    const status = await this.#publish(stream);
+    this.#upload = null;
+    if (stream.hasSurplusBlocks) this.#free(status);
+    return { status, isMerged: false };
+  }
+
+  /** Nobody waits for this. Blocks that stay are evicted in time. */
+  #free({ path }: FileStatus): void {
+    void this.#view.cluster.as(this.#holder, (files) => files.free(path)).catch(ignoring());
+  }
+
+  /** Opens a next version of the file. */
+  #begin(optionsAt: (files: FileSystem, path: string) => Promise<CreateFileOptions>) {
     const { cluster, address } = this.#view;
-    return cluster.asOpener(this.author, (identity) =>
-      address.byIdentity(identity, this.#node, (files, path) =>
-        Upload.begin(files, path, { isRewrite: true, ...lease }),
-      ),
+    return cluster.asOpener(this.author, (holder) =>
+      address.byIdentity(holder, this.#node, async (files, path) => {
+        const options = { isRewrite: true, ...(await optionsAt(files, path)) };
+        return { upload: await Upload.begin(files, path, options), holder };
+      }),
     );
   }
 
+  async #stage(options: CreateFileOptions = {}): Promise<Upload> {
+    const { upload, holder } = await this.#begin(async () => options);
+    this.#holder = holder;
+    if (this.#base !== null || this.buffer.hasSpilled) this.#makeRoomFor(upload);
+    return upload;
+  }
+
   /** @param replaced the only version that may be replaced */
-  async #publish(
-    upload: Upload,
-    { persistWaitMs }: EditOptions,
-    replaced?: FileStatus,
-  ): Promise<FileStatus> {
-    const delay = persistWaitMs === undefined ? {} : { persistWaitMs };
+  async #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
     const [node, sessionId] = [this.#node, this.#fence];
     if (upload.isNamed) {
-      const status = await upload.publish({ sessionId }, { attributes: this.attributes, ...delay });
+      const status = await upload.publish({ sessionId }, { attributes: this.attributes });
       if (upload.isReplaced) this.attributes = undefined; // they are not for the next version
       return status;
     }
@@ -201,7 +283,7 @@ export class Draft {
           : { ifUnchanged: [{ path, id: replaced.id, revision: replaced.revision }] };
       return upload.publish(
         { sessionId, nodes: [{ path, nodeId: node.nodeId }] },
-        { path, ...condition, ...delay },
+        { path, ...condition },
       );
     });
   }
@@ -209,7 +291,7 @@ export class Draft {
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
     // Its publication takes none, and the masters order only those that reach an open file.
-    if (this.isNew && this.#upload?.isWriteThrough)
+    if (this.mayDefer && this.#upload?.isWriteThrough)
       await this.sendAttributes(base).catch(ignoring());
     const { status, isMerged } = await this.#commitContent(base, options);
     return { status: await this.sendAttributes(status), isMerged };
@@ -225,8 +307,13 @@ export class Draft {
   }
 
   async #commitContent(base: FileStatus, options: EditOptions): Promise<Committed> {
-    if (this.stream !== null) return this.#commitStream(this.stream, options);
-    const isUnchanged = base.lengthBytes === 0 && this.lengthOver(base) === 0;
+    const streamed = this.stream && (await this.#commitStream(this.stream));
+    if (streamed !== null) return streamed;
+    // Appends must not replace a version that others have written meanwhile.
+    if (this.#base !== null)
+      return this.#commitWhole(this.#base, this.isAppendOnly ? base : undefined);
+    const isUnchanged =
+      base.lengthBytes === 0 && this.lengthOver(base) === 0 && !isMarkedUnfinished(base);
     if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
       return { status: base, isMerged: false };
     // A new file that others have overwritten meanwhile is no patch of their version.
@@ -236,7 +323,7 @@ export class Draft {
     for (let attempt = 1; ; attempt++) {
       try {
         const { status, isMerged } = await (isRewrite
-          ? this.#commitWhole(NO_BASE, options)
+          ? this.#commitWhole(NO_BASE)
           : this.#commitTo(target, options));
         return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
       } catch (error) {
@@ -249,7 +336,7 @@ export class Draft {
   }
 
   async #commitTo(target: FileStatus, options: EditOptions): Promise<Committed> {
-    if (this.isWhole) return this.#commitWhole(NO_BASE, options);
+    if (this.isWhole) return this.#commitWhole(NO_BASE);
     if (target.isCompleted) return this.#edit(target, options);
     for (const waitMs of CREATOR_WAITS_MS) {
       await sleep(waitMs);
@@ -260,16 +347,20 @@ export class Draft {
     throw new FuseError("EBUSY"); // to replace it would destroy what its creator has sent
   }
 
-  async #commitWhole(base: Base, options: EditOptions, replaced?: FileStatus): Promise<Committed> {
+  async #commitWhole(
+    base: Base,
+    replaced?: FileStatus,
+    options: CreateFileOptions = {},
+  ): Promise<Committed> {
     const send = async (upload: Upload) => {
       this.#upload = upload;
       await upload.fill(this.buffer, base);
-      return { status: await this.#publish(upload, options, replaced), isMerged: false };
+      return { status: await this.#publish(upload, replaced), isMerged: false };
     };
     if (this.#upload !== null) return send(this.#upload);
     return writeReplayable(this.buffer.lengthOver(base.lengthBytes), async (lease) => {
       await this.#dropUpload();
-      return send(await this.#stage(lease));
+      return send(await this.#stage({ ...options, ...lease }));
     });
   }
 
@@ -290,7 +381,7 @@ export class Draft {
         const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
         if (!needsRewrite(error) || !isInPlace) throw error;
         const reader = new VersionReader(files.openKnown(target));
-        return this.#commitWhole(reader, options, target).finally(() => reader.close());
+        return this.#commitWhole(reader, target).finally(() => reader.close());
       }
     };
     return cluster.asOpener(this.author, (identity) =>
@@ -314,13 +405,14 @@ export class Draft {
       return void (await this.stream.publish({}, { path, isOverwrite: false, mode }));
     await this.#dropUpload();
     this.#upload = await Upload.begin(files, path, { mode });
-    await this.#upload.fill(this.buffer, base);
+    await this.#upload.fill(this.buffer, this.#base ?? base);
     await this.#upload.publish({});
   }
 
   /** It holds no bytes: the file was only created or truncated. */
   get isBlank(): boolean {
-    return this.stream === null && this.#prefix === null && this.buffer.usedBytes === 0;
+    const { usedBytes, hasSpilled } = this.buffer;
+    return this.stream === null && !this.#base?.lengthBytes && usedBytes === 0 && !hasSpilled;
   }
 
   save(): SavedDraft {
@@ -333,43 +425,30 @@ export class Draft {
       isAppendOnly,
       fence: this.#fence,
       buffer: this.buffer.save(),
-      prefix: this.#prefix,
+      prefix: null,
+      base: this.#base && this.#base === this.#creation ? "creation" : this.#base?.saved,
+      creation: this.#creation?.saved,
       ...(this.attributes && { attributes: this.attributes }),
     };
   }
 
   async restore(saved: SavedDraft): Promise<void> {
-    await this.buffer.restore(saved.buffer);
+    const hold = (lease: SavedLease) => LeasedBytes.hold(this.#view.cluster, lease);
+    const { prefix, creation, base = prefix && { status: prefix, holder: this.author } } = saved;
+    await this.buffer.restore(saved.buffer, hold);
+    this.#creation = creation === undefined ? null : await hold(creation);
+    this.#base = base === "creation" ? this.#creation : base && (await hold(base));
     this.modified = saved.modified;
     this.isSequential = saved.isSequential;
     this.isAppendOnly = saved.isAppendOnly;
     this.#fence = saved.fence;
-    this.#prefix = saved.prefix;
     this.attributes = saved.attributes;
   }
 
-  /** Ends the stream of a rewrite in a temporary file, which leaves the old version in place. */
-  async suspendStream(path: string): Promise<void> {
-    invariant(this.stream !== null, "the draft is being streamed");
-    const publication = { path, isOverwrite: false, mode: 0o600, ...UNQUEUED };
-    this.#prefix = await this.stream.publish({}, publication);
-    this.#upload = null;
-  }
-
-  async resumeStream({ files }: HeldClient): Promise<void> {
-    const prefix = this.#prefix;
-    if (prefix === null) return;
-    this.#upload = await this.#stage();
-    if (this.#upload.isWriteThrough) await this.#upload.keepCopy(this.#spool);
-    const reader = new VersionReader(files.openKnown(prefix));
-    await this.#upload.fill(new WriteBuffer(this.#spool), reader).finally(() => reader.close());
-    this.#prefix = null;
-    await files.delete(prefix.path).catch(() => undefined); // a leftover must not cost the draft
-  }
-
   /** Replaces an incomplete version, whose upload has ended with its process. */
-  async replace(incomplete: FileStatus): Promise<FileStatus> {
-    return (await this.#commitWhole(NO_BASE, {}, incomplete).finally(() => this.close())).status;
+  async replace(incomplete: FileStatus, options?: CreateFileOptions): Promise<FileStatus> {
+    return (await this.#commitWhole(NO_BASE, incomplete, options).finally(() => this.close()))
+      .status;
   }
 
   async #dropUpload(): Promise<void> {
@@ -378,8 +457,17 @@ export class Draft {
     await upload?.discard();
   }
 
+  async #dropBase(): Promise<void> {
+    const base = this.#base;
+    this.#base = null;
+    if (base === this.#creation) base?.dropBuffer();
+    else await base?.release();
+  }
+
   async close(): Promise<void> {
-    await this.#dropUpload();
+    const creation = this.#creation;
+    await Promise.all([this.#dropUpload(), this.#dropBase(), creation?.release()]);
+    this.#creation = null;
     await this.buffer.close();
   }
 }

@@ -16,15 +16,14 @@ import type { Instant, NewAttributes, PosixAttributes } from "../../common/posix
 import { Semaphore } from "../../common/semaphore.ts";
 import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
-import { FuseError, fuseErrorOf } from "../kernel/errno.ts";
+import { answering, FuseError, fuseErrorOf } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
-import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
-import { Draft, UNQUEUED } from "./draft.ts";
+import { Draft, type DraftParts } from "./draft.ts";
 import type { ReadBudgets } from "./read_budget.ts";
-import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
-import { unfinishedPath, withdraw } from "./unfinished.ts";
+import { MEMORY_BYTES_MAX } from "./scratch.ts";
+import { UNFINISHED_XATTR, unfinishedPath } from "./unfinished.ts";
 import type { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 
@@ -34,10 +33,8 @@ const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 const APPENDED_MS = 1000;
 const RETRY_MS = 1000;
 
-export type OpenFileParts = {
+export type OpenFileParts = DraftParts & {
   readonly readBudgets: ReadBudgets;
-  readonly view: View;
-  readonly spool: Spool;
   readonly kernel: KernelCache;
   readonly recorder: Recorder;
   /** Other hosts see a slowly growing file after this time. */
@@ -53,6 +50,7 @@ export type Opener = {
   readonly identity: Identity;
   readonly client: HeldClient;
   readonly reads: boolean;
+  readonly writes: boolean;
 };
 
 export class OpenFile implements OpenVersion {
@@ -108,7 +106,7 @@ export class OpenFile implements OpenVersion {
     return this.#draft === null && this.#turnCount === 0;
   }
 
-  /** The previous process has lost some of its first content, and it still has its name. */
+  /** The previous process has lost some of its first content, and it is not marked yet. */
   get isUnfinished(): boolean {
     return this.#isUnfinished;
   }
@@ -158,13 +156,15 @@ export class OpenFile implements OpenVersion {
   save(): FileRow {
     const { status, isRemoved, awaitsStore } = this;
     this.#isRecordedVolatile = this.#isVolatile;
+    const draft = this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null);
+    const hasLeases = draft !== null && draft !== "volatile" && this.#draft?.hasLeases;
     return {
       status,
       isRemoved,
       awaitsStore,
       wasEmptied: this.#wasEmptied,
       creator: this.#creator,
-      draft: this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null),
+      ...(hasLeases ? { draft: "volatile", leasedDraft: draft } : { draft }),
       lastWrite: this.#lastWrite,
       kept: this.#reader?.saveKept() ?? null,
     };
@@ -174,29 +174,27 @@ export class OpenFile implements OpenVersion {
   suspend(): Promise<() => void> {
     return new Promise((suspended) => {
       void this.inTurn(async () => {
-        await this.#endStream().catch(() => undefined); // `onLost` has reported it
+        await this.#detach().catch(() => undefined); // `onLost` has reported it
         this.#isSuspended = true;
         // The process may be killed while it waits for other files.
         this.#touch();
         this.#parts.recorder.flush();
         await new Promise<void>((resume) => suspended(resume));
         this.#isSuspended = false;
-        await this.#resumeDraft().catch(() => undefined); // the same
       });
     });
   }
 
-  /** Commits early where no old bytes are at stake, or no temporary file can be made. */
-  async #endStream(): Promise<void> {
+  /** An upload ends with its process. A new log has sent nothing, and starts over as appends. */
+  async #detach(): Promise<void> {
     const draft = this.#draft;
-    if (!draft?.stream) return;
-    const path = unfinishedPath(this.node.foundAt ?? this.node.path, Date.now());
-    if (this.status.lengthBytes > 0) await draft.suspendStream(path).catch(() => undefined);
-    if (draft.stream !== null) await this.#commitMidway(draft);
+    if (draft === null || (draft.stream === null && draft.isAppendOnly)) return;
+    await this.#orLose(draft, draft.detach());
   }
 
   /** Takes over from the previous process, without asking the cluster. `resume` must follow. */
-  async restore({ draft, kept, ...row }: FileRow): Promise<void> {
+  async restore({ kept, ...row }: FileRow): Promise<void> {
+    const draft = row.leasedDraft ?? row.draft;
     const { view, spool, onLost } = this.#parts;
     this.isRemoved = row.isRemoved;
     this.awaitsStore = row.awaitsStore;
@@ -230,7 +228,7 @@ export class OpenFile implements OpenVersion {
   }
 
   async #completeCreation(): Promise<void> {
-    if (this.#creator === null || this.isRemoved) return;
+    if (this.#creator === null || this.isRemoved || this.#draft?.isNew === true) return;
     const { view } = this.#parts;
     const now = (await view.refresh(this.#creator, this.node))?.status;
     if (now?.id !== this.status.id) return;
@@ -242,10 +240,9 @@ export class OpenFile implements OpenVersion {
   }
 
   /**
-   * Takes the name from a file whose first content is lost, since its program may ignore the error
-   * of its close. Bytes that were committed early stay beside it.
+   * Marks a file whose first content is lost, since its program may ignore the error of its close.
    */
-  async #withdraw(): Promise<void> {
+  async #markUnfinished(): Promise<void> {
     const [node, creator] = [this.node, this.#creator];
     invariant(creator !== null, "only a file's first content can be unfinished");
     const { view, onLost } = this.#parts;
@@ -254,17 +251,35 @@ export class OpenFile implements OpenVersion {
       const isEmpty = now?.isCompleted === true && now.lengthBytes === 0;
       // Other bytes are those of a commit that has lost no write, or of another host.
       if (now !== undefined && (isEmpty || isSameVersion(now, this.status)))
-        await view.address.byIdentity(creator, node, (files, path) => withdraw(files, path, now));
+        await this.#mark(creator, now);
+      view.changed(node);
+      const marked = await view.refresh(creator, node);
+      if (marked !== null) this.observe(marked.status, marked.askedAt);
     } catch (error) {
       if (isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED"))
         throw error;
-      onLost(this, new FuseError("EIO", error), true); // refused, so the file keeps its name
+      onLost(this, new FuseError("EIO", error), true); // refused, so the file stays unmarked
     }
-    view.changed(node);
     this.#confirm();
   }
 
-  /** From now on the file stays, whatever becomes of later writes. */
+  async #mark(creator: Identity, file: FileStatus): Promise<unknown> {
+    const { cluster, address } = this.#parts.view;
+    const xattr = UNFINISHED_XATTR;
+    mark("recovery.fileMarked");
+    // It was never closed, so the store does not get it.
+    const unqueued = { xattr, writeType: "ASYNC_THROUGH", persistWaitMs: -1 } as const;
+    if (!file.isCompleted)
+      return new Draft(this.#parts, this.node, creator).replace(file, unqueued);
+    const { id, revision } = file;
+    return cluster.asOpener(creator, (identity) =>
+      address.byIdentity(identity, this.node, (files, path) =>
+        files.setAttribute(path, { xattr }, { ifUnchanged: { path, id, revision } }),
+      ),
+    );
+  }
+
+  /** From now on the file counts as finished, whatever becomes of later writes. */
   #confirm(): void {
     if (this.#creator === null) return;
     this.#creator = null;
@@ -272,11 +287,8 @@ export class OpenFile implements OpenVersion {
     this.#touch();
   }
 
-  async #resumeDraft(): Promise<void> {
-    const draft = this.#draft;
-    if (draft === null) return;
-    await this.#orLose(draft, draft.resumeStream(await this.clientOf(draft.author)));
-    this.#commitLater(draft);
+  #resumeDraft(): void {
+    if (this.#draft !== null) this.#commitLater(this.#draft);
   }
 
   /** Undoes an open that has created or emptied the file, unless something is written. */
@@ -336,14 +348,23 @@ export class OpenFile implements OpenVersion {
     }
   }
 
-  #read({ client }: Opener, offsetBytes: number, lengthBytes: number) {
+  #read(opener: Opener, offsetBytes: number, lengthBytes: number) {
+    const { client } = opener;
     if (this.#draft === null) return this.readerOf(client).read(offsetBytes, lengthBytes);
     return this.inTurn(async () => {
-      if (this.#draft?.stream) await this.#commit(); // only published bytes can be read back
-      const reader = this.readerOf(client);
-      if (this.#draft === null) return reader.read(offsetBytes, lengthBytes);
-      return [await this.#draft.buffer.read(reader, offsetBytes, lengthBytes)];
+      if (this.#draft?.stream) await this.#makeReadable(this.#draft, opener);
+      const draft = this.#draft;
+      if (draft === null) return this.readerOf(client).read(offsetBytes, lengthBytes);
+      const base = draft.base ?? this.readerOf(client);
+      return [await draft.buffer.read(base, offsetBytes, lengthBytes)];
     });
+  }
+
+  /** A stream cannot be read. Only another program that follows a growing file commits it. */
+  async #makeReadable(draft: Draft, { writes }: Opener): Promise<void> {
+    if (!writes && this.#onlyGrows(draft)) return this.#commit();
+    draft.isSequential = false;
+    await this.#orLose(draft, draft.detach());
   }
 
   /** Begins the first version of a file that this mount has just created. */
@@ -360,7 +381,7 @@ export class OpenFile implements OpenVersion {
   defer({ key }: Identity, change: PosixAttributes): Promise<boolean> {
     return this.inTurn(async () => {
       const draft = this.#draft;
-      if (draft?.isNew !== true || draft.author.key !== key) return false;
+      if (draft?.mayDefer !== true || draft.author.key !== key) return false;
       draft.defer(change, this.status);
       return true;
     });
@@ -449,15 +470,13 @@ export class OpenFile implements OpenVersion {
     this.#commitLater(draft);
     const stream = this.#streamAt(at);
     if (stream !== null) return this.#orLose(draft, stream.append(bytes));
-    const mayDrain = !draft.buffer.isEmpty && draft.buffer.usedBytes > 0 && !this.isRemoved;
+    const mayDrain = draft.buffer.usedBytes > 0 && !this.isRemoved;
     try {
       await draft.buffer.write(at, bytes);
     } catch (error) {
       this.#dropPages();
-      const { spool } = this.#parts;
-      const mayEvict = spool.evictable.size > 0;
-      if (!(mayEvict || mayDrain) || fuseErrorOf(error).code !== "ENOSPC") throw error;
-      await (mayEvict ? spool.evictAll() : this.#drain(draft));
+      if (!mayDrain || fuseErrorOf(error).code !== "ENOSPC") throw error;
+      await this.#drain(draft);
       return this.#write(opener, offsetBytes, bytes, isAppended);
     }
     // A program that also reads may come back to its bytes, which is cheaper in the spool.
@@ -478,19 +497,14 @@ export class OpenFile implements OpenVersion {
   async #drain(draft: Draft): Promise<void> {
     // Other hosts may be filling the holes of a patch.
     const isOwn = draft.isWhole || draft.buffer.isDense;
-    const streams = this.#mayStream(draft) && isOwn && draft.hasTail;
-    await (streams ? this.#orLose(draft, draft.streamTail()) : this.#commitMidway(draft));
+    if (this.#mayStream(draft) && isOwn && draft.hasTail)
+      return this.#orLose(draft, draft.streamTail());
+    if (!draft.isWhole && this.#onlyGrows(draft)) return this.#commit({ isEarly: true });
+    await answering(draft.spill(), { NOT_FOUND: "ESTALE" });
   }
 
-  /** The store gets this state only if it adds bytes at the file's end. */
-  async #commitMidway(draft: Draft): Promise<void> {
-    const isPartial = !(draft.isSequential && this.#mayBeFollowed(draft)) && this.lengthBytes > 0;
-    await this.#commit({ isEarly: true, isPartial });
-    if (!isPartial) return;
-    mark("mount.partialCommit");
-    // A change without effect, so that the close queues the file even if no further write succeeds.
-    this.#draft = new Draft(this.#parts, this.node, draft.author);
-    this.#draft.extend(1);
+  #onlyGrows(draft: Draft): boolean {
+    return draft.isSequential && this.#mayBeFollowed(draft);
   }
 
   /** Holes are stored as zeros. */
@@ -549,14 +563,14 @@ export class OpenFile implements OpenVersion {
   /** @param options `isMidway`: a copy of its writer's descriptor may still be open */
   commit({ isMidway = false } = {}): Promise<void> {
     return this.inTurn(async () => {
-      if (this.#isUnfinished) await this.#withdraw();
+      if (this.#isUnfinished) await this.#markUnfinished();
       await this.#commit();
       if (!isMidway) this.#confirm();
     });
   }
 
-  /** @param options `isEarly`: no program has asked for it; `isPartial`: not for the store */
-  async #commit({ isEarly = false, isPartial = false } = {}): Promise<void> {
+  /** @param options `isEarly`: no program has asked for it */
+  async #commit({ isEarly = false } = {}): Promise<void> {
     const draft = this.#draft;
     if (draft === null || this.isRemoved) return;
     invariant(this.#turnCount > 0, "a commit holds the file's lock");
@@ -568,10 +582,7 @@ export class OpenFile implements OpenVersion {
     this.#statusAt = Number.POSITIVE_INFINITY;
     this.#record();
     this.#parts.recorder.flush();
-    const commit = draft.commit(this.status, {
-      ...(defers && { writeType: "ASYNC_THROUGH" }),
-      ...(isPartial && UNQUEUED),
-    });
+    const commit = draft.commit(this.status, defers ? { writeType: "ASYNC_THROUGH" } : {});
     const { status, isMerged } = await this.#orLose(draft, commit);
     view.changed(node);
     this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);
@@ -644,7 +655,8 @@ export class OpenFile implements OpenVersion {
   ): Promise<void> {
     const { view, spool } = this.#parts;
     return this.inTurn(async () => {
-      if (this.#draft?.stream) await this.#commit();
+      // The blocks of a new file go with its name.
+      if (this.#draft?.stream || this.#draft?.base) await this.#commit();
       // Without room, they last as long as the cache has them.
       if (reader !== undefined && this.status.linkCount === 1)
         await this.readerOf(reader.client)

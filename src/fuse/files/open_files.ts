@@ -11,6 +11,7 @@ import { invariant } from "../../common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { type PosixAttributes, SETGID, SETUID } from "../../common/posix.ts";
 import { TransientMap } from "../../common/transient_map.ts";
+import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
 import { answering, FuseError } from "../kernel/errno.ts";
@@ -26,6 +27,7 @@ import { type Handle, handleOfRow, hasLostWrites, reportFailure, rowOfHandle } f
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
 import { ReadBudgets } from "./read_budget.ts";
+import { isMarkedUnfinished, requireFinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
 
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
@@ -163,6 +165,7 @@ export class OpenFiles {
     node.openCount += 1;
     try {
       const file = await this.#currentFile(actor, node, mode);
+      if (!mode.writes && file.lengthBytes === 0) requireFinished(file.status);
       if (mode.reads && !mode.truncates) this.#external.noteRead(file.status);
       // Nobody waits for this open, and its truncation would hit what has been written since.
       if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
@@ -509,12 +512,23 @@ export class OpenFiles {
   }
 
   /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
-  async beforeRename({ pid }: Actor, node: Node): Promise<void> {
+  async beforeRename({ identity, pid }: Actor, node: Node): Promise<void> {
     const isMidway = this.#handlesOf(node).some(
       (one) => one.change !== "none" && !isSameProcess(one.pid, pid),
     );
     const file = this.#byNode.get(node.id)?.file;
     if (file && (!isMidway || !file.status.isCompleted || file.isUnfinished)) await file.commit();
+    await this.requireFinished(identity, node);
+  }
+
+  /**
+   * Precedes a new name. Asks the masters only about a file that was last seen marked, or never.
+   */
+  async requireFinished(identity: Identity, node: Node): Promise<void> {
+    const seen = this.#view.lastKnown(node)?.status;
+    if (node.type !== "file" || (seen !== undefined && !isMarkedUnfinished(seen))) return;
+    const now = await this.#view.refresh(identity, node);
+    if (now !== null) requireFinished(now.status);
   }
 
   /** See `OpenFile.removing`. */

@@ -9,7 +9,7 @@
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
-import { type FileHandle, open, readdir, rm, statfs } from "node:fs/promises";
+import { type FileHandle, open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import { RockpoolError } from "../../common/errors.ts";
@@ -24,8 +24,6 @@ const CHUNK_BYTES = MiB;
 export class Spool {
   readonly #folder: string;
   readonly limitBytes: number;
-  /** These give their room back when others need it. */
-  readonly evictable = new Set<{ drop(): Promise<void> }>();
   #usedBytes = 0;
   /** The names of the open files; null if they get none. */
   readonly #names: Map<FileHandle, string> | null;
@@ -40,25 +38,8 @@ export class Spool {
     return this.limitBytes - this.#usedBytes;
   }
 
-  get usedBytes(): number {
-    return this.#usedBytes;
-  }
-
-  /** For a disk that is full before the limit is reached. */
-  async evictAll(): Promise<void> {
-    await Promise.all([...this.evictable].map((one) => one.drop()));
-  }
-
-  /** The size at which the spool would fill its disk. */
-  async diskBytes(): Promise<number> {
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    const { bavail, bsize } = await statfs(this.#folder);
-    return this.#usedBytes + bavail * bsize;
-  }
-
   /** @throws RockpoolError RESOURCE_EXHAUSTED */
   take(bytes: number): void {
-    for (const one of this.evictable) if (bytes > this.roomBytes) void one.drop();
     if (bytes > this.roomBytes)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
@@ -249,11 +230,7 @@ export class Scratch {
   }
 }
 
-export async function writeAll(
-  file: FileHandle,
-  bytes: Uint8Array,
-  offsetBytes: number,
-): Promise<void> {
+async function writeAll(file: FileHandle, bytes: Uint8Array, offsetBytes: number): Promise<void> {
   for (let at = 0; at < bytes.length; )
     at += (await file.write(bytes, at, bytes.length - at, offsetBytes + at)).bytesWritten;
 }

@@ -1,13 +1,30 @@
 /**
  * Keeps a file that its program could not finish from passing for complete.
+ *
+ * If a crash has lost some of a file's first content, the file keeps its name, and gets the empty
+ * extended attribute `rockpool.unfinished`. The masters drop that with the next change of its
+ * bytes.
  * @module
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
-import type { FileSystem } from "../../client/file_system.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import { NAME_BYTES_MAX } from "../../common/limits.ts";
-import { mark } from "../../common/marks.ts";
 import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
+import { FuseError } from "../kernel/errno.ts";
+
+const UNFINISHED = "rockpool.unfinished";
+export const UNFINISHED_XATTR = new Map([[UNFINISHED, new Uint8Array()]]);
+
+export const isMarkedUnfinished = ({ xattr }: FileStatus): boolean => xattr.has(UNFINISHED);
+
+/** @throws FuseError EIO */
+export function requireFinished(file: FileStatus): void {
+  if (!isMarkedUnfinished(file)) return;
+  const message = `${file.path} lacks writes that were lost in a crash of its mount`;
+  const remedy = "Write or remove it. `rockpool fs mv` moves it as it is";
+  throw new FuseError("EIO", new RockpoolError("DATA_LOSS", message, remedy));
+}
 
 /** The name is cut by whole characters, so that the ending fits. */
 export function unfinishedPath(path: Path, number: number): Path {
@@ -17,13 +34,4 @@ export function unfinishedPath(path: Path, number: number): Path {
     new Uint8Array(NAME_BYTES_MAX - ending.length),
   );
   return childOf(parentOf(path), nameOf(path).slice(0, read) + ending);
-}
-
-/** Renames this version of a file, or removes it if it has no committed bytes. */
-export function withdraw(files: FileSystem, path: Path, file: FileStatus): Promise<void> {
-  if (!file.isCompleted) return files.removeIncomplete(file);
-  const ifUnchanged = { path, id: file.id, revision: file.revision };
-  if (file.lengthBytes === 0) return files.delete(path, { ifUnchanged, isUnchecked: true });
-  mark("recovery.fileSetAside");
-  return files.rename(path, unfinishedPath(path, Date.now()), { ifUnchanged });
 }

@@ -9,9 +9,8 @@ import type { CreateFileOptions, FileSystem, Patch } from "../../client/file_sys
 import type { Publication } from "../../client/master_options.ts";
 import type { Guard } from "../../client/session/guard.ts";
 import { closed } from "../../client/write/closed.ts";
+import type { DetachedFile } from "../../client/write/detached_file.ts";
 import type { FileOutStream } from "../../client/write/file_out_stream.ts";
-import type { Spool } from "./scratch.ts";
-import { StreamCopy } from "./stream_copy.ts";
 import type { Base, WriteBuffer } from "./write_buffer.ts";
 
 const PIECE_BYTES = 1024 * 1024;
@@ -25,7 +24,7 @@ export class Upload {
   readonly #out: FileOutStream;
   #piece: Buffer | null = null;
   #spare: Buffer | null = null;
-  #copy: StreamCopy | null = null;
+  #isRetained = false;
   #filledBytes = 0;
   #sending: Promise<void> = Promise.resolve();
 
@@ -54,16 +53,22 @@ export class Upload {
     return storesInUfs(this.#out.writeType);
   }
 
-  /** Keeps the bytes in the spool, too, as far as that works. Must precede the first one. */
-  async keepCopy(spool: Spool): Promise<void> {
-    this.#copy = await StreamCopy.open(spool).catch(() => null);
+  /** Its blocks are in the cache only for the sake of `detach`. */
+  get hasSurplusBlocks(): boolean {
+    return this.#isRetained && this.#out.writeType === "THROUGH";
   }
 
-  /** All bytes so far, until the upload ends; null if they were not kept. */
-  async copy(): Promise<Base | null> {
+  /** See `FileOutStream.retainBlocks`. */
+  retainBlocks(): void {
+    this.#isRetained = true;
+    this.#out.retainBlocks();
+  }
+
+  /** See `FileOutStream.detach`. */
+  async detach(): Promise<DetachedFile> {
     await this.#sendPiece();
     await this.#sending;
-    return this.#copy?.pin() ? this.#copy : null;
+    return this.#out.detach();
   }
 
   /** @param bytes are copied before this returns its promise */
@@ -117,7 +122,7 @@ export class Upload {
         else resolve();
       });
     });
-    this.#sending = Promise.all([sent, this.#copy?.append(bytes)]).then(() => {
+    this.#sending = sent.then(() => {
       this.#spare = spare;
     });
     this.#sending.catch(() => undefined);
@@ -134,7 +139,6 @@ export class Upload {
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
     await this.#sendPiece();
     await this.#sending;
-    void this.#copy?.drop();
     const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
     this.isReplaced = published === null;
@@ -143,7 +147,6 @@ export class Upload {
 
   /** Removes the bytes, unless they are published. */
   async discard(): Promise<void> {
-    void this.#copy?.drop();
     if (this.#out.fate === "writing") await closed(this.#out.destroy());
   }
 }

@@ -1,12 +1,13 @@
 /**
  * Uncommitted changes of a file, as an overlay on its bytes in the cluster. It takes memory or
- * spool space only for the pages that were written.
+ * spool space only for the pages that were written. When the spool is full, the pages are spilled
+ * to a segment on workers, from which a page returns when it is written again.
  * @module
  */
 
 import type { Patch } from "../../client/file_system.ts";
 import { invariant } from "../../common/invariant.ts";
-import type { SavedBuffer } from "../recovery/rows.ts";
+import type { SavedBuffer, SavedLease } from "../recovery/rows.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const PAGE_BYTES = 64 * 1024;
@@ -21,10 +22,46 @@ export type Base = {
 
 export const NO_BASE: Base = { lengthBytes: 0, read: async () => [] };
 
+/** Read-only storage of spilled pages. */
+export type Segment = Base & {
+  readonly saved: SavedLease;
+  /** Frees what was read ahead. */
+  dropBuffer(): void;
+  /** Never rejects. */
+  release(): Promise<void>;
+};
+
+type Place = { readonly segment: Segment | null; readonly position: number };
+type Extent = Place & { readonly offset: number; length: number };
+
+function* pagesOf({ start, end }: Range): Generator<number> {
+  for (let page = Math.floor(start / PAGE_BYTES); page * PAGE_BYTES < end; page++) yield page;
+}
+
+/** Splits a range into parts that are contiguous in their places. */
+function extentsOf(range: Range, placeOf: (page: number) => Place): Extent[] {
+  const extents: Extent[] = [];
+  for (const page of range.start < range.end ? pagesOf(range) : []) {
+    const offset = Math.max(range.start, page * PAGE_BYTES);
+    const length = Math.min(range.end, (page + 1) * PAGE_BYTES) - offset;
+    const { segment, position: pageAt } = placeOf(page);
+    const [position, last] = [pageAt + (offset % PAGE_BYTES), extents.at(-1)];
+    if (last?.segment === segment && last.position + last.length === position)
+      last.length += length;
+    else extents.push({ segment, offset, position, length });
+  }
+  return extents;
+}
+
 export class WriteBuffer {
   readonly #scratch: Scratch;
   /** The position of each written page in the scratch. */
   readonly #pages = new Map<number, number>();
+  /** These count before the scratch, where a failed write may have left part of a page. */
+  readonly #spilled = new Map<number, Place & { readonly segment: Segment }>();
+  /** The number of spilled pages in each segment. */
+  readonly #segments = new Map<Segment, number>();
+  #lastRead: Segment | null = null;
   /** Sorted, with gaps between them. */
   #ranges: Range[] = [];
   /** The base does not count from here on. */
@@ -52,6 +89,10 @@ export class WriteBuffer {
     return this.#scratch.lengthBytes;
   }
 
+  get hasSpilled(): boolean {
+    return this.#segments.size > 0;
+  }
+
   /** The end of the last written byte. Preallocated zeros may follow. */
   get writtenEndBytes(): number {
     return this.#ranges.at(-1)?.end ?? 0;
@@ -73,21 +114,67 @@ export class WriteBuffer {
     );
   }
 
-  /** Splits a range into parts that are contiguous in the scratch, and allocates their pages. */
-  #extents({ start, end }: Range) {
-    const extents: { offset: number; position: number; length: number }[] = [];
-    for (let at = start; at < end; ) {
-      const page = Math.floor(at / PAGE_BYTES);
-      const pageAt = this.#pages.get(page) ?? this.#pages.size * PAGE_BYTES;
-      this.#pages.set(page, pageAt);
-      const position = pageAt + (at % PAGE_BYTES);
-      const length = Math.min(end, (page + 1) * PAGE_BYTES) - at;
-      const last = extents.at(-1);
-      if (last !== undefined && last.position + last.length === position) last.length += length;
-      else extents.push({ offset: at, position, length });
-      at += length;
+  /** The place of a page in the scratch, which is allocated if it has none. */
+  #slotOf(page: number): Place {
+    const position = this.#pages.get(page) ?? this.#pages.size * PAGE_BYTES;
+    this.#pages.set(page, position);
+    return { segment: null, position };
+  }
+
+  async #readAt({ segment, position }: Place, lengthBytes: number): Promise<Uint8Array> {
+    if (segment === null) return this.#scratch.read(position, lengthBytes);
+    if (this.#lastRead !== segment) this.#lastRead?.dropBuffer();
+    this.#lastRead = segment;
+    return Buffer.concat(await segment.read(position, lengthBytes));
+  }
+
+  /** Copies the spilled pages that a range covers only in part to the scratch. */
+  async #fetchEdges({ start, end }: Range): Promise<void> {
+    const edges = [start, end].filter((at) => at % PAGE_BYTES > 0);
+    for (const page of new Set(edges.map((at) => Math.floor(at / PAGE_BYTES)))) {
+      const place = this.#spilled.get(page);
+      if (place === undefined) continue;
+      await this.#scratch.write(this.#slotOf(page).position, await this.#readAt(place, PAGE_BYTES));
+      this.#forgetSpilled([page]);
     }
-    return extents;
+  }
+
+  #addSegment(segment: Segment, positions: ReadonlyMap<number, number>): void {
+    this.#segments.set(segment, positions.size);
+    for (const [page, position] of positions) this.#spilled.set(page, { segment, position });
+  }
+
+  /** A segment is released with its last page. */
+  #forgetSpilled(pages: Iterable<number>): void {
+    for (const page of pages) {
+      const segment = this.#spilled.get(page)?.segment;
+      if (segment === undefined) continue;
+      this.#spilled.delete(page);
+      const left = (this.#segments.get(segment) ?? 0) - 1;
+      if (left > 0) this.#segments.set(segment, left);
+      else if (this.#segments.delete(segment)) void segment.release();
+    }
+  }
+
+  /** Empties the scratch. The pages go in the order of the file, in which a commit reads them. */
+  async spill(store: (bytes: Base) => Promise<Segment>): Promise<void> {
+    const pages = [...this.#pages.keys()]
+      .filter((page) => page * PAGE_BYTES < this.writtenEndBytes && !this.#spilled.has(page))
+      .sort((a, b) => a - b);
+    const read = async (start: number, lengthBytes: number) => {
+      const slots = (index: number) => this.#slotOf(pages[index] as number); // within the length
+      const pieces: Uint8Array[] = [];
+      // The scratch may end within a page.
+      for (const extent of extentsOf({ start, end: start + lengthBytes }, slots))
+        pieces.push(Buffer.concat([await this.#readAt(extent, extent.length)], extent.length));
+      return pieces;
+    };
+    if (pages.length > 0) {
+      const segment = await store({ lengthBytes: pages.length * PAGE_BYTES, read });
+      this.#addSegment(segment, new Map(pages.map((page, index) => [page, index * PAGE_BYTES])));
+    }
+    this.#pages.clear();
+    await this.#scratch.close();
   }
 
   /** The indexes of the ranges that overlap or touch one. */
@@ -104,8 +191,10 @@ export class WriteBuffer {
 
   async write(start: number, bytes: Uint8Array): Promise<void> {
     const range = { start, end: start + bytes.length };
-    for (const { offset, position, length } of this.#extents(range))
+    if (this.hasSpilled) await this.#fetchEdges(range);
+    for (const { offset, position, length } of extentsOf(range, (page) => this.#slotOf(page)))
       await this.#scratch.write(position, bytes.subarray(offset - start, offset - start + length));
+    if (this.hasSpilled) this.#forgetSpilled(pagesOf(range));
     const [from, to] = this.#touching(range);
     const merged = this.#ranges
       .slice(from, to)
@@ -133,6 +222,9 @@ export class WriteBuffer {
       .filter(({ start }) => start < lengthBytes)
       .map(({ start, end }) => ({ start, end: Math.min(end, lengthBytes) }));
     if (lengthBytes === 0) this.#pages.clear();
+    this.#forgetSpilled(
+      [...this.#spilled.keys()].filter((page) => page * PAGE_BYTES >= lengthBytes),
+    );
   }
 
   /** Whether a truncation has dropped bytes of a base. */
@@ -170,8 +262,8 @@ export class WriteBuffer {
     const into = below.length === 0 ? Buffer.alloc(end - start) : Buffer.concat(below, end - start);
     for (const range of ranges) {
       const part = { start: Math.max(start, range.start), end: Math.min(end, range.end) };
-      for (const { offset, position, length } of this.#extents(part))
-        into.set(await this.#scratch.read(position, length), offset - start);
+      for (const extent of extentsOf(part, (page) => this.#spilled.get(page) ?? this.#slotOf(page)))
+        into.set(await this.#readAt(extent, extent.length), extent.offset - start);
     }
     return into;
   }
@@ -190,16 +282,25 @@ export class WriteBuffer {
   }
 
   save(): SavedBuffer {
+    const segments = new Map(
+      [...this.#segments.keys()].map((one) => [one, new Map<number, number>()]),
+    );
+    for (const [page, { segment, position }] of this.#spilled)
+      segments.get(segment)?.set(page, position);
     return {
       scratch: this.#scratch.save(),
       pages: this.#pages,
+      ...(this.hasSpilled && {
+        segments: [...segments].map(([{ saved }, pages]) => [saved, pages]),
+      }),
       ranges: this.#ranges,
       truncatedBytes: this.#truncatedBytes,
       lengthMinBytes: this.#lengthMinBytes,
     };
   }
 
-  async restore(saved: SavedBuffer): Promise<void> {
+  async restore(saved: SavedBuffer, hold: (lease: SavedLease) => Promise<Segment>): Promise<void> {
+    for (const [lease, pages] of saved.segments ?? []) this.#addSegment(await hold(lease), pages);
     await this.#scratch.restore(saved.scratch);
     for (const [page, position] of saved.pages) this.#pages.set(page, position);
     this.#ranges = [...saved.ranges];
@@ -208,6 +309,7 @@ export class WriteBuffer {
   }
 
   close(): Promise<void> {
+    this.#forgetSpilled([...this.#spilled.keys()]);
     return this.#scratch.close();
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
+import type { DetachedFile } from "../../client/write/detached_file.ts";
 import type { FileLock, LockRange } from "../../common/file_lock.ts";
 import type { Path } from "../../common/path.ts";
 import type { FileType, Instant, NewAttributes } from "../../common/posix.ts";
@@ -27,9 +28,13 @@ export type NodeRow = {
 /** `content` is the bytes, or the name of their file in the spool. */
 export type SavedScratch = { readonly content: Uint8Array | string; readonly lengthBytes: number };
 
+export type SavedLease = DetachedFile & { readonly holder: Identity };
+
 export type SavedBuffer = {
   readonly scratch: SavedScratch;
   readonly pages: ReadonlyMap<number, number>;
+  /** Each with the positions of the pages that are spilled to it. */
+  readonly segments?: readonly (readonly [SavedLease, ReadonlyMap<number, number>])[];
   readonly ranges: readonly { readonly start: number; readonly end: number }[];
   readonly truncatedBytes: number;
   readonly lengthMinBytes: number;
@@ -42,8 +47,12 @@ export type SavedDraft = {
   readonly isAppendOnly: boolean;
   readonly fence: bigint | undefined;
   readonly buffer: SavedBuffer;
-  /** A temporary file with the bytes that were streamed already. */
+  /** Up to release 0.5.0, a temporary file with the bytes that were streamed already. */
   readonly prefix: FileStatus | null;
+  /** The bytes that were streamed already, unless `creation` has them. */
+  readonly base?: SavedLease | "creation" | undefined;
+  /** The lease of a new file, which holds its name. */
+  readonly creation?: SavedLease | undefined;
   readonly attributes?: NewAttributes;
 };
 
@@ -56,6 +65,8 @@ export type FileRow = {
   readonly creator: Identity | null;
   /** "volatile": there are changes that end with the process. */
   readonly draft: SavedDraft | "volatile" | null;
+  /** In place of `draft`, which is "volatile" then for builds that could not read its leases. */
+  readonly leasedDraft?: SavedDraft | undefined;
   /** The last append request that `status` or a saved draft contains. */
   readonly lastWrite: number;
   /** The bytes of a removed file. */

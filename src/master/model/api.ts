@@ -266,6 +266,8 @@ export type RemoveOptions = {
   readonly unmounts?: boolean;
   /** For a writer that gives up: where it was told to stage its bytes. */
   readonly stagingUfsPath?: string;
+  /** The same writer's receipt for them (common/staging.ts). */
+  readonly receipt?: string;
 };
 
 export type RenameOptions = {

@@ -263,7 +263,7 @@ function fileSystemOf(
     async remove(call, path, options) {
       await parts.begin();
       if (call.writtenFileId !== undefined)
-        await writes.abort(call, path, call.writtenFileId, options.stagingUfsPath);
+        await writes.abort(call, path, call.writtenFileId, options);
       else await removeChecked(parts, { call, path, options });
     },
     rename: renames.rename.bind(renames),

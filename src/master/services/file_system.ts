@@ -401,6 +401,7 @@ function changes(ports: MasterServicePorts) {
         isUnchecked: options?.unchecked ?? false,
         unmounts: options?.deleteMountPoint === true && options.recursive === true,
         ...(options?.stagingPath !== undefined && { stagingUfsPath: options.stagingPath }),
+        ...(options?.receipt !== undefined && { receipt: options.receipt }),
       });
       return {};
     }),

@@ -208,6 +208,7 @@ async function openCopySink(
   // A client that lost its worker sends the blocks before, too, perhaps to the same one.
   const known = await openKnownBlock(command, deps);
   if (known !== null) return known;
+  if (command.createUfsBlockOptions?.fallback === true) return openOverflowSink(command, deps);
   const blockId = command.id as BlockId; // `BlocksAlong` opens no block without an id
   const open = () => openBlockSink(command, deps, wait);
   checkOffset(command, 0);

@@ -221,9 +221,12 @@ export class SimulatedCluster implements Target {
   }
 
   /** A further mount in a process of its own. */
-  recoveringMount(host: string): Promise<RecoveringMount> {
+  recoveringMount(host: string, spoolBytes = 2 ** 20): Promise<RecoveringMount> {
     const connect = () => this.#connectMount({ ...this.#login, instanceId: host });
-    return new RecoveringMount(host, connect, this.#mountOptions(this.#login)).start();
+    return new RecoveringMount(host, connect, {
+      ...this.#mountOptions(this.#login),
+      spoolBytes,
+    }).start();
   }
 
   #connectMount(options: Partial<ConnectOptions>): Promise<FileSystem> {

@@ -33,6 +33,7 @@ import type {
   FileInfo,
   LeasedFile,
   Principal,
+  RemoveOptions,
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
@@ -435,10 +436,18 @@ export class FileWrites {
   }
 
   /** @throws RockpoolError ALREADY_EXISTS when the file is complete; NOT_FOUND when it is gone */
-  async abort(call: Call, path: Path, fileId: InodeId, stagingUfsPath = ""): Promise<void> {
+  async abort(
+    call: Call,
+    path: Path,
+    fileId: InodeId,
+    { stagingUfsPath = "", receipt = "" }: Pick<RemoveOptions, "stagingUfsPath" | "receipt"> = {},
+  ): Promise<void> {
     const { state, lazy, change } = this.#parts;
     const { view } = state;
     if (lazy.get(fileId)?.lease.user === call.principal.user && (await lazy.revoke(fileId))) return;
+    const given = decodeReceipt(receipt);
+    const renewal = given?.fileId === fileId ? this.renew(call, fileId)?.renewal : null;
+    if (given && renewal) renewal.staged = given.staged;
     const lease = leaseOf(view, fileId);
     if (lease !== null) return this.#revoke(call, lease, lease.holder.isPathOnly);
     const writtenFileId = view.currentId(fileId);

@@ -7,7 +7,15 @@
 import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ABSENT, bytesOf, type Content, EMPTY, halvesOf } from "../contract/content.ts";
+import {
+  ABSENT,
+  bytesOf,
+  CELL_BYTES,
+  type Content,
+  cellsOf,
+  EMPTY,
+  halvesOf,
+} from "../contract/content.ts";
 import { isThrough, ROOT, storedAt } from "../contract/history.ts";
 import type { Descriptor } from "../front_ends/kernel.ts";
 import { COMMIT_INTERVAL_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
@@ -23,6 +31,7 @@ import {
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_TRUNC, O_WRONLY } = constants;
 const REDIRECT = O_WRONLY | O_CREAT | O_TRUNC;
+const SPOOL_BYTES = 20 * CELL_BYTES;
 const REPORT = `${ROOT}/report`;
 
 /** Lets time pass between two calls of a program, or its mount's process end. */
@@ -39,6 +48,7 @@ export class Recovery implements Workload {
   readonly steps: Steps = {
     publish: [6, () => this.#disturb((pause) => this.#publish(pause))],
     rewrite: [2, () => this.#disturb((pause) => this.#rewrite(pause))],
+    writeTwice: [2, () => this.#disturb((pause) => this.#writeTwice(pause))],
     append: [4, () => this.#disturb((pause) => this.#append(pause))],
     writeAfterSync: [2, () => this.#disturb((pause) => this.#writeAfterSync(pause))],
     changeNames: [2, () => this.#disturb((pause) => this.#changeNames(pause))],
@@ -67,7 +77,7 @@ export class Recovery implements Workload {
   async start(): Promise<void> {
     const { cluster } = this.#context;
     await cluster.auditor.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
-    this.#mount = await cluster.recoveringMount("mount1");
+    this.#mount = await cluster.recoveringMount("mount1", SPOOL_BYTES);
     await this.#rewrite(async () => {});
   }
 
@@ -107,11 +117,11 @@ export class Recovery implements Workload {
   }
 
   /** Only a crash excuses a failure. */
-  async #succeeds(name: string, call: Promise<unknown>, failure = "EIO"): Promise<boolean> {
+  async #succeeds(name: string, call: Promise<unknown>): Promise<boolean> {
     const outcome = await outcomeOf(call);
     this.#context.note(`${name}:${outcome}`);
     assert.ok(
-      outcome === "ok" || (this.#hasCrashed && outcome === failure),
+      outcome === "ok" || (this.#hasCrashed && outcome === "EIO"),
       `${name} gets ${outcome}`,
     );
     return outcome === "ok";
@@ -191,15 +201,40 @@ export class Recovery implements Workload {
     const [isClosed, isHeld] = [await closeCopy(), dice.chance(0.3)];
     if (!isHeld) await release();
     await pause();
-    const isMoved =
-      isWritten && (await this.#succeeds("mv", this.#kernel.rename(path, REPORT), "ENOENT"));
+    const isMoved = isWritten && (await this.#succeeds("mv", this.#kernel.rename(path, REPORT)));
     if (isHeld) await release();
     assert.ok(isMoved || !(isWritten && isClosed), "a closed file is gone");
     await this.#expect(REPORT, [isMoved ? content : this.#report]);
-    if (isMoved || !hasCommitted) return;
-    const names = await libraryHost(cluster.auditor).list(ROOT);
-    const left = names.find((name) => `${ROOT}/${name}.`.startsWith(`${path}.`));
-    await this.#expect(`${ROOT}/${left}`, prefixesOf(EMPTY, content).slice(1));
+    if (isMoved) return;
+    assert.ok(await cluster.auditor.exists(path), "a recovered file has lost its name");
+    if (hasCommitted) await this.#expect(path, prefixesOf(EMPTY, content).slice(1));
+    // It may never have been closed, and so need not be stored.
+    this.#contents.delete(path);
+  }
+
+  /** Streams a file, goes back to all of it, and overflows the spool. The store gets only its end. */
+  async #writeTwice(pause: Pause): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const path = dice.pick([REPORT, this.#newPath()]);
+    const [first, second] = [dice.version([26]), dice.version([26])];
+    const old = path === REPORT ? this.#report : ABSENT;
+    const stored = () => storedAt(cluster.store.contents([path]), path);
+    if (dice.setup.mountWriteType !== "MUST_CACHE")
+      await eventually(`${path} is stored`, () => stored() === old);
+    const before = stored();
+    const file = await this.#kernel.open(path, REDIRECT);
+    let isWritten = true;
+    for (const content of [first, second])
+      for (const [at, cell] of cellsOf(content).entries()) {
+        // A timer shows a new file to others as long as it only grows.
+        if (at % 13 === 12 && (old !== ABSENT || content === second)) await pause();
+        const write = () => this.#kernel.write(file, bytesOf(cell), at * CELL_BYTES);
+        isWritten &&= await this.#succeeds("write", write());
+      }
+    assert.equal(stored(), before, "the store has a state that was never closed");
+    const isClosed = await this.#succeeds("close", this.#kernel.close(file));
+    if (isWritten && isClosed) await this.#expect(path, [second]);
+    else if (old !== ABSENT) await this.#expect(path, [old, second]);
   }
 
   async #rewrite(pause: Pause): Promise<void> {

@@ -56,7 +56,6 @@ export class WriteBack implements Workload {
   readonly #context: Context;
   readonly #library: Host;
   #kernel!: Kernel;
-  /** A write-through mount, whose spool holds any file here. */
   #through!: Kernel;
   #count = 0;
 
@@ -78,7 +77,7 @@ export class WriteBack implements Workload {
         new Map([["rockpool.user.file.conflict.policy", "RENAME"]]),
       );
     this.#kernel = await cluster.mountWith("ASYNC_THROUGH", SPOOL_BYTES);
-    this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), 2 ** 24);
+    this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), SPOOL_BYTES);
   }
 
   async finish(): Promise<void> {
@@ -156,7 +155,15 @@ export class WriteBack implements Workload {
     const content = await (dice.chance(0.2)
       ? this.#writePreallocated(kernel, file)
       : this.#writeArchive(kernel, file));
-    if (old !== ABSENT) await sleep(dice.pick([0, 8000])); // time to store an early commit
+    if (dice.chance(0.3)) {
+      const read = { kind: "read", handle: file.handle, offsetBytes: 0 } as const;
+      const bytes = bytesOf(content);
+      assert.ok(bytes.equals(await kernel.send(file.node, { ...read, lengthBytes: bytes.length })));
+    }
+    if (old !== ABSENT) {
+      await sleep(dice.pick([0, 8000])); // time to store an early commit
+      assert.equal(await this.#library.read(path), old, "others see a state that was never closed");
+    }
     await kernel.send(file.node, {
       kind: "setAttributes",
       handle: null,
