@@ -51,7 +51,18 @@ export class Tree {
       (await view.leased(actor, parent, name)) ?? (await this.#find(actor, parent, name));
     const node = known.status.isDirectory ? view.nodes.find(known.status) : undefined;
     if (node !== undefined && node.path !== known.status.path) view.retries.noteMoved(actor);
+    if (node !== undefined && view.mayBeRenamedTo(node, parent, name)) this.#separate(actor, node);
     return view.entryOf(view.nodeAt(parent, name, known), known);
+  }
+
+  /**
+   * The lookup may be that of a rename's target, which the kernel would take for the source itself,
+   * and report as done without a request. ESTALE has it look both names up again. Since it does so
+   * only once, a call that may be repeated already gets a new node instead.
+   */
+  #separate({ isRetry, mayBeRetry }: Actor, directory: Node): void {
+    if (!mayBeRetry) throw new FuseError("ESTALE");
+    if (!isRetry) this.#view.nodes.retire(directory);
   }
 
   async #find(actor: Actor, parent: Node, name: string): Promise<Known> {
@@ -113,6 +124,7 @@ export class Tree {
     const existing = this.#view.nodes.get(existingNode);
     this.#view.retries.confirmAncestors(actor, existing.parent);
     await this.#files.commit(existing);
+    await this.#files.requireFinished(actor.identity, existing);
     return this.#make(
       actor,
       parent,

@@ -5,7 +5,8 @@
  */
 
 import assert from "node:assert/strict";
-import { readFile, rename, stat, writeFile } from "node:fs/promises";
+import { renameSync, statSync } from "node:fs";
+import { mkdir, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -27,6 +28,19 @@ describe("a rename that another host has made already", { skip: reasonNotToMount
     const ino = await claimThere("/job");
     await assert.rejects(rename(here("/job"), here("/job.claimed")), { code: "ENOENT" });
     assert.equal((await stat(here("/job.claimed"))).ino, ino);
+  });
+
+  test("fails for a directory too, also right after a look at another one that was moved", async () => {
+    const names = ["/task1", "/task2", "/task3"];
+    for (const name of names) await mkdir(there(name));
+    const { ino } = statSync(here("/task2"));
+    for (const name of names) statSync(here(name));
+    for (const name of names) await rename(there(name), there(`${name}.claimed`));
+    // One thread makes all calls, as in most programs.
+    const claim = (name: string) => () => renameSync(here(name), here(`${name}.claimed`));
+    assert.throws(claim("/task1"), { code: "ENOENT" });
+    assert.equal(statSync(here("/task2.claimed")).ino, ino);
+    assert.throws(claim("/task3"), { code: "ENOENT" });
   });
 
   test("moves the file that has the old name now", async () => {

@@ -356,6 +356,17 @@ export class View {
     return { attributes, attributesValidMs };
   }
 
+  /**
+   * Whether others have given a directory this name, while the kernel may still use its old one in
+   * the same parent. It refuses by itself to move a directory between parents during a rename.
+   */
+  mayBeRenamedTo(directory: Node, parent: Node, name: string): boolean {
+    const hasOldName = directory.name !== name && parent.children.get(directory.name) === directory;
+    const shownMs = this.#known.get(directory)?.askedMs ?? Number.POSITIVE_INFINITY;
+    const isCached = performance.now() < shownMs + this.#validMs + NAME_LATE_MS;
+    return hasOldName && isCached && !this.#renaming.has(directory);
+  }
+
   /** The node of a name, which the kernel is about to be told. */
   nodeAt(parent: Node, name: string, known: Known): Node {
     let node = this.nodes.of(known.status, known.askedAt);

@@ -9,7 +9,14 @@ import { LEFT_MS } from "../../../../src/master/leader/writes/lease_keeper.ts";
 import { bytesOf, type Content, contentOf } from "../contract/content.ts";
 import { ROOT, type User } from "../contract/history.ts";
 import { AGES_MS } from "../deployments.ts";
-import { type Context, eventually, Remote, type Workload, withFault } from "./workload.ts";
+import {
+  type Context,
+  eventually,
+  outcomeOf,
+  Remote,
+  type Workload,
+  withFault,
+} from "./workload.ts";
 
 const CLIENTS: readonly User[] = ["client1", "client2", "java1", "java2"];
 const USERS: readonly User[] = [...CLIENTS, "mount1", "mount2", "s3"];
@@ -128,6 +135,16 @@ export function claims(context: Context): Workload {
     await release(to, content, false);
   }
 
+  /** The same for a directory, which the kernel would move to its new name by a mere lookup. */
+  async function raceForDirectory(path: string): Promise<void> {
+    const to = `${path}.claimed`;
+    await files.createDirectory(path);
+    await observer.run((kernel) => kernel.list(path));
+    await files.rename(path, to);
+    assert.equal(await observer.run((kernel) => outcomeOf(kernel.rename(path, to))), "ENOENT");
+    await files.delete(to);
+  }
+
   return {
     async start() {
       await files.createDirectory(DIRECTORY, { writeType: "THROUGH" });
@@ -139,6 +156,7 @@ export function claims(context: Context): Workload {
       raceForAbandoned: [2, () => raceForAbandoned(nextPath())],
       raceForSlow: [2, () => raceForSlow(nextPath())],
       raceByRename: [3, () => raceByRename(nextPath())],
+      raceForDirectory: [1, () => raceForDirectory(nextPath())],
       failover: [1, () => withFault(context, ["killLeader"])],
     },
     finish: async () =>
