@@ -202,7 +202,12 @@ export const ROTATION = [
     files: below("test/engines", "client_jar hadoop tables"),
     watches: ["hadoop/"],
   },
-  { name: "java-25", seconds: 120, files: ["test/engines/newest_java"], watches: ["hadoop/client/"] },
+  {
+    name: "java-25",
+    seconds: 120,
+    files: ["test/engines/newest_java"],
+    watches: ["hadoop/client/"],
+  },
   {
     name: "s3a",
     seconds: 360,
