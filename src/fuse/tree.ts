@@ -60,9 +60,9 @@ export class Tree {
    * and report as done without a request. ESTALE has it look both names up again. Since it does so
    * only once, a call that may be repeated already gets a new node instead.
    */
-  #separate({ isRetry, mayBeRetry }: Actor, directory: Node): void {
-    if (!mayBeRetry) throw new FuseError("ESTALE");
-    if (!isRetry) this.#view.nodes.retire(directory);
+  #separate(actor: Actor, directory: Node): void {
+    if (!actor.mayBeRetry) this.#view.retries.refuseMoved(actor);
+    if (!actor.isRetry) this.#view.nodes.retire(directory);
   }
 
   async #find(actor: Actor, parent: Node, name: string): Promise<Known> {

@@ -33,7 +33,7 @@ export class Retries {
   readonly #byThread = new BoundedMap<number, FailedCall>(THREADS_MAX);
   readonly #newest = new BoundedMap<number, FailedCall>(SAVED_MAX);
   /** Threads whose first attempt has found a directory under a new name. */
-  readonly #hasFoundMoved = new BoundedMap<number, true>(THREADS_MAX);
+  readonly #hasFoundMoved = new BoundedMap<number, "answered" | "refused">(THREADS_MAX);
   readonly #recorder: Recorder;
 
   constructor(recorder = NO_RECORDER) {
@@ -59,7 +59,16 @@ export class Retries {
   }
 
   noteMoved({ pid, mayBeRetry }: Actor): void {
-    if (!mayBeRetry) this.#hasFoundMoved.set(pid, true);
+    if (!mayBeRetry) this.#hasFoundMoved.set(pid, "answered");
+  }
+
+  /**
+   * Fails the lookup that has found a moved directory. Within a path, the kernel then repeats only
+   * the walk of that path, so `confirmAncestors` still has to protect the call's other one.
+   */
+  refuseMoved({ pid }: Actor): never {
+    this.#hasFoundMoved.set(pid, "refused");
+    throw new FuseError("ESTALE");
   }
 
   /**
@@ -82,7 +91,8 @@ export class Retries {
     const { kind } = operation;
     const name = operation.kind === "lookup" ? operation.name : nodeName;
     const failed = this.#byThread.get(pid);
-    if (code === "ESTALE") this.#hasFoundMoved.delete(pid);
+    if (this.#hasFoundMoved.get(pid) === "refused") this.#hasFoundMoved.set(pid, "answered");
+    else if (code === "ESTALE") this.#hasFoundMoved.delete(pid);
     if (code === "ESTALE" && failed?.isWalked !== false)
       this.#set(pid, { kind, name, isWalked: false });
     else if (failed === undefined) return;

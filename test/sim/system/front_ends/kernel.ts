@@ -127,6 +127,16 @@ export class Kernel {
       : this.#child(await this.#lookup(dirname(path)), basename(path));
   }
 
+  /** Each path of a call with two is walked again by itself after ESTALE, with fresh lookups. */
+  #walk(path: string): Promise<number> {
+    const afresh = async (at: string): Promise<number> =>
+      at === "/" ? ROOT_NODE : this.#child(await afresh(dirname(at)), basename(at), true);
+    return this.#lookup(path).catch((error: Error) => {
+      if (error.message !== "ESTALE") throw error;
+      return afresh(path);
+    });
+  }
+
   open(path: string, flags: number): Promise<Descriptor> {
     const [name, isExclusive] = [basename(path), (flags & O_EXCL) !== 0];
     return this.#byPath(async () => {
@@ -245,7 +255,7 @@ export class Kernel {
 
   unlink(path: string, kind: "unlink" | "removeDirectory" = "unlink"): Promise<unknown> {
     return this.#byPath(async () => {
-      const { parent, name } = await this.#vacate(path);
+      const { parent, name } = await this.#vacate(path, await this.#lookup(dirname(path)));
       return this.send(parent, { kind, name });
     });
   }
@@ -253,18 +263,18 @@ export class Kernel {
   /** Linux sends no request for two links of one file, and `mv` reports them as an error. */
   rename(path: string, to: string): Promise<unknown> {
     return this.#byPath(async () => {
-      const { parent, name, node } = await this.#vacate(path);
-      const replaced = await this.#vacate(to).catch(nullIfMissing);
+      const { parent, name, node } = await this.#vacate(path, await this.#walk(dirname(path)));
+      const toNode = await this.#walk(dirname(to));
+      const replaced = await this.#vacate(to, toNode).catch(nullIfMissing);
       if (replaced?.node === node) throw new Errno("EEXIST");
-      const toNode = await this.#lookup(dirname(to));
       return this.send(parent, { kind: "rename", name, toNode, toName: basename(to), flags: 0 });
     });
   }
 
   link(path: string, to: string): Promise<unknown> {
     return this.#byPath(async () => {
-      const existingNode = await this.#lookup(path);
-      return this.#enter(await this.#lookup(dirname(to)), {
+      const existingNode = await this.#walk(path);
+      return this.#enter(await this.#walk(dirname(to)), {
         kind: "link",
         name: basename(to),
         existingNode,
@@ -273,8 +283,8 @@ export class Kernel {
   }
 
   /** Looks up a name that is about to go. */
-  async #vacate(path: string) {
-    const [parent, name] = [await this.#lookup(dirname(path)), basename(path)];
+  async #vacate(path: string, parent: number) {
+    const name = basename(path);
     const node = await this.#child(parent, name);
     this.#caches.names.delete(`${parent}/${name}`);
     return { parent, name, node };
