@@ -61,8 +61,8 @@ function buildKernels() {
       `asm/${file}`,
       ...["--outFile", outfile, "-O3", "--noAssert", "--runtime", "stub", "--enable", "simd"],
       ...["--importMemory", "--initialMemory", "3", "--maximumMemory", "32768"],
-      // The disk's thread writes batches from this kernel's memory.
-      ...(file === "journal.ts" ? ["--enable", "threads", "--sharedMemory"] : []),
+      // Other threads use the memories of these kernels.
+      ...(file === "journal.ts" || file === "block.ts" ? ["--enable", "threads", "--sharedMemory"] : []),
     ]);
     const imports = WebAssembly.Module.imports(new WebAssembly.Module(readFileSync(outfile)));
     const foreign = imports.filter(({ kind }) => kind !== "memory");
@@ -105,7 +105,7 @@ async function buildDaemons() {
     entryPoints: {
       main: "src/main.ts",
       journal_thread: "src/journal_thread_main.ts",
-      reader: "src/reader_main.ts",
+      data_thread: "src/data_thread_main.ts",
       hash_thread: "src/hash_thread_main.ts",
     },
     outdir: "dist",

@@ -23,15 +23,13 @@
  *     0x0b000   4 KiB  TAIL_WIDE: 209 words of 16 bytes that elimination left
  *     0x0c000   2 KiB  TAIL_NARROW: 209 words of 2 bytes
  *     0x0c800   2 KiB  SCAN: count of records, why the scan ended
- *     0x0d000  12 KiB  RESULTS: 3072 u32, page CRCs or offsets of records
+ *     0x0d000  12 KiB  RESULTS: 3072 u32, offsets of records
  *     0x10000 128 KiB  COPY_IN: the host puts bytes here that lie elsewhere
  *     0x30000          ARENA: the host's, up to the end of memory
  *
  * Results are u32, which the host sees signed. Memory never grows.
  * @module
  */
-import { putVarint, varintBytes } from "./lib/varint";
-
 const TABLES: usize = 0x01000;
 const WORK: usize = 0x05000;
 const TAIL_WIDE: usize = 0x0b000;
@@ -47,15 +45,19 @@ const WINDOW_BYTES: usize = 16384;
 const WIDE_BYTES_MIN: usize = 16384;
 const NARROW_BYTES_MIN: usize = 768;
 
-/** Protobuf's tag of a length-delimited field 1. */
-const FIRST_FIELD: u8 = 0x0a;
-
 const RECORD_HEADER_BYTES: usize = 28;
 const RECORD_CRC_OFFSET: usize = 24;
 const SCAN_COMPLETE: u32 = 0;
 const SCAN_TORN: u32 = 1;
 const SCAN_DAMAGED: u32 = 2;
 const SCAN_FULL: u32 = 3;
+
+/** Added to WORK and the tails. Threads that share a memory have their own. */
+let scratch: usize = 0;
+
+export function moveScratch(to: usize): void {
+  scratch = to;
+}
 
 /** Fills the tables. Call once, before anything else. */
 export function init(): void {
@@ -119,7 +121,7 @@ function eliminated<T>(at: usize): v128 {
 function eliminate<T>(from: usize, length: usize, register: u32, tail: usize): void {
   const history = HISTORY_WORDS * sizeof<T>();
   // Stores are what must not straddle cache lines.
-  const window = WORK + ((history + 63) & ~63);
+  const window = scratch + WORK + ((history + 63) & ~63);
   memory.fill(window - history, 0, history);
   let carry = i32x4.replace_lane(i32x4.splat(0), 0, register);
   let source = from;
@@ -164,16 +166,18 @@ function eliminate<T>(from: usize, length: usize, register: u32, tail: usize): v
 function byNarrowWords(from: usize, length: usize, register: u32): u32 {
   const kept = HISTORY_WORDS * 2;
   const gone = (length - kept) & ~15;
-  eliminate<u16>(from, gone, register, TAIL_NARROW);
-  return byTables(from + gone + kept, length - gone - kept, byTables(TAIL_NARROW, kept, 0));
+  const tail = scratch + TAIL_NARROW;
+  eliminate<u16>(from, gone, register, tail);
+  return byTables(from + gone + kept, length - gone - kept, byTables(tail, kept, 0));
 }
 
 /** Advances the register by words of 16 bytes, then narrower ones. `length` is at least WIDE_BYTES_MIN. */
 function byWideWords(from: usize, length: usize, register: u32): u32 {
   const kept = HISTORY_WORDS * 16;
   const gone = (length - kept) & ~63;
-  eliminate<v128>(from, gone, register, TAIL_WIDE);
-  return byTables(from + gone + kept, length - gone - kept, byNarrowWords(TAIL_WIDE, kept, 0));
+  const tail = scratch + TAIL_WIDE;
+  eliminate<v128>(from, gone, register, tail);
+  return byTables(from + gone + kept, length - gone - kept, byNarrowWords(tail, kept, 0));
 }
 
 /** CRC-32C of `length` bytes. `seed` is 0, or the CRC of what came before. */
@@ -181,42 +185,6 @@ export function crc32c(from: usize, length: usize, seed: u32): u32 {
   if (length >= WIDE_BYTES_MIN) return ~byWideWords(from, length, ~seed);
   if (length >= NARROW_BYTES_MIN) return ~byNarrowWords(from, length, ~seed);
   return ~byTables(from, length, ~seed);
-}
-
-/** Writes the CRC of each page (the last may be short) to RESULTS; the host asks for at most 3072. Returns their count. */
-export function pageCrcs(from: usize, length: usize, pageBytes: usize): u32 {
-  const end = from + length;
-  let count: u32 = 0;
-  for (let at = from; at < end; at += pageBytes) {
-    const left = end - at;
-    store<u32>(RESULTS + (count << 2), crc32c(at, left < pageBytes ? left : pageBytes, 0));
-    count++;
-  }
-  return count;
-}
-
-/**
- * Compares each page with its CRC, which the host has put into RESULTS. If all match, makes a ReadResponse of the bytes
- * at `data` by writing its header (drawn in src/kernels/chunk_header.ts) before them.
- * Returns the header's length, or the complement of the number of the first page that differs.
- */
-export function frameChunk(
-  from: usize,
-  length: usize,
-  pageBytes: usize,
-  data: usize,
-  dataBytes: u32,
-): i32 {
-  const end = from + length;
-  for (let page = 0, at = from; at < end; page++, at += pageBytes)
-    if (crc32c(at, min(end - at, pageBytes), 0) != load<u32>(RESULTS + (page << 2))) return ~page;
-  const chunkBytes = 1 + <u32>varintBytes(dataBytes) + dataBytes;
-  const header = data - (2 + varintBytes(chunkBytes) + varintBytes(dataBytes));
-  store<u8>(header, FIRST_FIELD);
-  const chunk = putVarint(header + 1, chunkBytes);
-  store<u8>(chunk, FIRST_FIELD);
-  putVarint(chunk + 1, dataBytes);
-  return <i32>(data - header);
 }
 
 /**

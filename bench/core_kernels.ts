@@ -4,13 +4,17 @@
  * memory.
  * @module
  */
+import assert from "node:assert/strict";
+import { CHUNK_BYTES } from "../src/common/limits.ts";
+import { DataPlane } from "../src/data_plane/data_plane.ts";
+import type { Flavour } from "../src/kernels/block_kernel.ts";
+import { CHUNK_TAG } from "../src/kernels/block_kernel.ts";
 import { type Kernels, RECORD_CRC_OFFSET, RECORD_HEADER_BYTES } from "../src/kernels/kernels.ts";
 import { openKernels } from "../src/kernels/load.ts";
 import { measure } from "./harness.ts";
 
 const KiB = 1024;
 const ARENA_BYTES = KiB * KiB;
-const PAGE_BYTES = 64 * KiB;
 /** Approximate size of the journal entry for a new file. */
 const PAYLOAD_BYTES = 111;
 const RECORD_BYTES = RECORD_HEADER_BYTES + PAYLOAD_BYTES;
@@ -46,20 +50,10 @@ const crcOf = (bytes: number): Omit<KernelCase, "name"> => ({
   fill: fillBytes,
   run: (kernels) => kernels.crc32cInMemory(kernels.arenaOffset, bytes),
 });
-const into = new Uint32Array(ARENA_BYTES / PAGE_BYTES);
 const CASES: readonly KernelCase[] = [
   { name: "CRC-32C, 64 B", ...crcOf(64) },
   { name: "CRC-32C, 4 KiB", ...crcOf(4 * KiB) },
   { name: "CRC-32C, 64 KiB", ...crcOf(64 * KiB) },
-  {
-    name: "page CRCs, 1 MiB",
-    bytes: ARENA_BYTES,
-    fill: fillBytes,
-    run: (kernels) => {
-      kernels.pageCrcsInMemory(kernels.arenaOffset, ARENA_BYTES, PAGE_BYTES, into);
-      return into.join();
-    },
-  },
   {
     name: `scan of ${RECORDS} records`,
     bytes: RECORDS * RECORD_BYTES,
@@ -76,7 +70,39 @@ export type KernelFigures = {
   readonly jsGBps: number;
 };
 
+/** What the block kernel does with one chunk, in a buffer of the pool. */
+function blockCases(flavour: Flavour): Record<string, () => unknown> {
+  const { kernel, pool } = DataPlane.open({ flavour, budgetBytes: 4 * CHUNK_BYTES });
+  const data = Buffer.alloc(CHUNK_BYTES).map((_, at) => (at * 2_654_435_761) >>> 13);
+  const crcs = kernel.pageCrcs(data);
+  const head = kernel.frameChunk(CHUNK_TAG.read, CHUNK_BYTES, crcs);
+  const message = pool.keep(Buffer.concat([head, data])).bytes;
+  const pages = pool.keep(data).bytes;
+  return {
+    "page CRCs, 1 MiB": () => kernel.pageCrcs(pages),
+    "decode and verify a chunk, 1 MiB": () => kernel.decodeChunk(message, CHUNK_TAG.read),
+    "frame a chunk, 1 MiB": () => kernel.frameChunk(CHUNK_TAG.read, CHUNK_BYTES, crcs),
+    "combine the page CRCs of 1 MiB": () => kernel.combineCrcs(crcs, CHUNK_BYTES),
+    "page table of 1 MiB, and back": () => kernel.decodePageTable(kernel.encodePageTable(crcs)),
+  };
+}
+
+export function compareBlockKernels(): readonly KernelFigures[] {
+  const twins = blockCases("js");
+  return Object.entries(blockCases("wasm")).map(([name, wasm]) => {
+    const js = twins[name] ?? assert.fail();
+    assert.deepEqual(wasm(), js(), `${name}: the flavours differ`);
+    const cases = [wasm, js].map((run) => ({ name, bytesPerCall: CHUNK_BYTES, run }));
+    const [first, second] = measure(cases);
+    return { name, wasmGBps: first?.bestGBps ?? 0, jsGBps: second?.bestGBps ?? 0 };
+  });
+}
+
 export function compareKernels(): readonly KernelFigures[] {
+  return [...compareJournalKernels(), ...compareBlockKernels()];
+}
+
+function compareJournalKernels(): readonly KernelFigures[] {
   const wasm = openKernels({ flavour: "wasm", arenaBytes: ARENA_BYTES });
   const js = openKernels({ flavour: "js", arenaBytes: ARENA_BYTES });
   return CASES.map(({ name, bytes, fill, run }) => {

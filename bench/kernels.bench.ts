@@ -5,6 +5,8 @@
  * @module
  */
 import { crc32c as nativeCrc32c } from "@node-rs/crc32";
+import { DataPlane } from "../src/data_plane/data_plane.ts";
+import type { Flavour } from "../src/kernels/block_kernel.ts";
 import { type Kernels, RECORD_CRC_OFFSET, RECORD_HEADER_BYTES } from "../src/kernels/kernels.ts";
 import { openKernels } from "../src/kernels/load.ts";
 import { type BenchCase, type BenchTable, measure, report } from "./harness.ts";
@@ -49,8 +51,11 @@ function crcTable(title: string, bytesPerCall: number): BenchTable {
 function pageTable(): BenchTable {
   const bytesPerCall = MiB;
   const into = new Uint32Array(bytesPerCall / PAGE_BYTES);
-  const pages = (kernels: Kernels) => () =>
-    void kernels.pageCrcsInMemory(kernels.arenaOffset, bytesPerCall, PAGE_BYTES, into);
+  const pages = (flavour: Flavour) => {
+    const { kernel, pool } = DataPlane.open({ flavour, budgetBytes: 2 * MiB });
+    const { bytes } = pool.keep(elsewhere.subarray(0, bytesPerCall));
+    return () => void kernel.pageCrcs(bytes);
+  };
   const native = () => {
     const view = nativeView(wasm, bytesPerCall);
     for (let at = 0; at < bytesPerCall; at += PAGE_BYTES) {
@@ -58,11 +63,11 @@ function pageTable(): BenchTable {
     }
   };
   const results = measure([
-    { name: "wasm", bytesPerCall, run: pages(wasm) },
-    { name: "js", bytesPerCall, run: pages(js) },
+    { name: "wasm", bytesPerCall, run: pages("wasm") },
+    { name: "js", bytesPerCall, run: pages("js") },
     { name: "native, one call a page", bytesPerCall, run: native },
   ]);
-  return { title: "Page CRCs of a slot (16 pages of 64 KiB)", results };
+  return { title: "Page CRCs of a chunk (16 pages of 64 KiB)", results };
 }
 
 /** Writes the same records to the arenas of both kernels. @returns their total size */

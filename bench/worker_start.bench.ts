@@ -7,10 +7,11 @@
 import { closeSync, ftruncateSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { blockIdOf } from "../src/common/ids.ts";
+import { dataPlane } from "../src/data_plane/current_plane.ts";
 import { BlockWorker } from "../src/proto/gen/block_worker.ts";
 import { openChannel } from "../src/rpc/channel.ts";
 import { encodePageChecksums } from "../src/worker/store/page_checksums.ts";
-import { kernels, start } from "../src/worker/store/store_fixture.ts";
+import { start } from "../src/worker/store/store_fixture.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import { machineFacts, numberFlag } from "./harness.ts";
 
@@ -19,10 +20,10 @@ const lengthBytes = 100;
 const idOf = (number: number) => blockIdOf(BigInt(2 ** 30 + number), 0);
 
 function fill(folder: string): void {
-  const crcs = Uint32Array.of(kernels.crc32c(new Uint8Array(lengthBytes)));
+  const crcs = Uint32Array.of(dataPlane().kernel.crc32c(new Uint8Array(lengthBytes)));
   for (let number = 0; number < blockCount; number++) {
     const blockId = idOf(number);
-    const side = encodePageChecksums({ blockId, lengthBytes, crcs }, kernels);
+    const side = encodePageChecksums({ blockId, lengthBytes, crcs });
     writeFileSync(`${folder}/checksums/${blockId}`, side);
     const data = openSync(`${folder}/${blockId}`, "w");
     ftruncateSync(data, lengthBytes);

@@ -14,6 +14,11 @@ import protobuf from "protobufjs";
 
 const SOURCE = "src/proto";
 const TARGET = "src/proto/gen";
+/** These carry bytes of files, or receipts with such bytes (src/rpc/checksummed.ts). */
+const CHECKSUMMED = new Set([
+  ...["DeriveBlockRequest", "WriteResponse", "CompleteFilePRequest", "GetReceiptResponse"],
+  ...["PersistFileRequest", "PersistFileResponse", "StageFileRequest", "StageFileResponse"],
+]);
 
 /** Parses all .proto files into one tree of reflection objects. */
 export function loadProtos(folder = SOURCE) {
@@ -350,8 +355,9 @@ function decodeMap(field, home) {
 
 function emitCodec(message) {
   const name = localName(message);
+  const [before, after] = CHECKSUMMED.has(name) ? ["/* @__PURE__ */ checksummed(", ")"] : ["", ""];
   return [
-    `export const ${name}: MessageCodec<${name}, ${name}Init> = {`,
+    `export const ${name}: MessageCodec<${name}, ${name}Init> = ${before}{`,
     "  encode(value) {",
     "    sharedWriter.reset();",
     `    encode${name}(sharedWriter, value);`,
@@ -360,7 +366,7 @@ function emitCodec(message) {
     "  decode(bytes) {",
     `    return decode${name}(new WireReader(bytes));`,
     "  },",
-    "};",
+    `}${after};`,
     "",
   ];
 }
@@ -410,6 +416,7 @@ function imports(body, modules, home) {
   return [
     ...named(["DecodeError"], "../../common/bytes.ts"),
     ...named(["MessageCodec", "MethodShape"], "../../rpc/service.ts", "type "),
+    ...named(["checksummed"], "../../rpc/checksummed.ts"),
     ...named(["append", "WireReader"], "../wire_reader.ts"),
     ...(uses("sharedWriter")
       ? ['import { sharedWriter, type WireWriter } from "../wire_writer.ts";']

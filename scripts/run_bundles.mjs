@@ -32,6 +32,8 @@ async function execute(path, { flags, timeoutMs }) {
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", output, output],
     detached: true,
+    // Freed buffers are overwritten, so that a use after release shows.
+    env: { ROCKPOOL_POISON_BUFFERS: "1", ...process.env },
   });
   running.add(child);
   let isTimedOut = false;

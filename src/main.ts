@@ -22,6 +22,7 @@ import { MountKeys } from "./conf/mount_keys.ts";
 import { namesWithoutEffect, requireSafe } from "./conf/property_support.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
+import { startDataPlane } from "./daemon/data_plane.ts";
 import { limitHeapGrowth } from "./daemon/heap_growth.ts";
 import { endAtOnce, endHard, endProcess } from "./daemon/process_end.ts";
 import { asCalled, calledAs } from "./launch/called_as.ts";
@@ -267,6 +268,7 @@ async function run(words: readonly string[]): Promise<void> {
     if (hasPorts) requireCertificate(configuration);
     await joinLocalCluster(given.kind, loaded, context);
     if (["worker", "proxy", "fuse"].includes(given.kind)) limitHeapGrowth();
+    await startDataPlane(given.kind, context);
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);
     if (hasPorts) watchCertificate(context, given.kind);

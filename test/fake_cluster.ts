@@ -167,7 +167,8 @@ export class FakeWorker {
     let isRepeat = false;
     try {
       for await (const message of requests) {
-        const { command, chunk, isCommitExplicit, commitLength } = message;
+        using payload = message.payload;
+        const { command, isCommitExplicit, commitLength } = message;
         if (message.isRepeat === true) isRepeat = true;
         if (isCommitExplicit === true) mayCommit = false;
         if (commitLength === length) mayCommit = true;
@@ -181,10 +182,10 @@ export class FakeWorker {
         }
         if (this.isFull && ufsPath === null)
           throw new RockpoolError("RESOURCE_EXHAUSTED", `${this.name} is full`);
-        if (chunk?.data === undefined) continue;
+        if (payload === undefined) continue;
         if (pieces.length === 0) this.begunWrites += 1;
-        pieces.push(Buffer.from(chunk.data));
-        length += chunk.data.length;
+        pieces.push(Buffer.from(payload.bytes));
+        length += payload.length;
         if (this.failWriteAfterBytes !== null && length > this.failWriteAfterBytes)
           throw new RockpoolError("UNAVAILABLE", `${this.name} is going down`);
       }

@@ -14,7 +14,7 @@ import { test } from "node:test";
  * fails. Tests may import anything.
  */
 const WORDS = ["common", "world"];
-const BASE = [...WORDS, "conf", "telemetry", "kernels", "proto", "tls"];
+const BASE = [...WORDS, "conf", "telemetry", "kernels", "data_plane", "proto", "tls"];
 const MODEL = [...WORDS, "conf", "kv", "raft", "ufs", "journal/api"];
 const JOURNAL = [...WORDS, "raft", "telemetry"];
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
@@ -23,11 +23,12 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   conf: ["common"],
   telemetry: WORDS,
   kernels: ["common"],
+  data_plane: [...WORDS, "kernels", "tls"],
   kv: [...WORDS, "kernels"],
   proto: ["common", "rpc"],
   raft: WORDS,
   tls: WORDS,
-  h2: [...WORDS, "tls"],
+  h2: [...WORDS, "kernels", "data_plane", "tls"],
   ldap: WORDS,
   rpc: [...BASE, "h2"],
   ufs: BASE,
@@ -63,7 +64,6 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "worker/masters": [...BASE, "rpc", "worker/api", "worker/store"],
   "worker/fetch": [...BASE, "ufs", "worker/api", "worker/store"],
   "worker/peers": [...BASE, "rpc", "worker"],
-  "worker/readers": [...BASE, "rpc", "h2", "worker"],
   "worker/streams": [...BASE, "rpc", "ufs", "worker"],
   worker: [...BASE, "rpc", "ufs", "worker"],
   client: [...BASE, "rpc"],
@@ -98,7 +98,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 };
 /** Files that start a process or are a package's door; nothing imports them. */
 const ENTRY_POINTS =
-  /^src\/(main|cli_main|journal_thread_main|hash_thread_main|reader_main|library)\.ts$/;
+  /^src\/(main|cli_main|journal_thread_main|hash_thread_main|data_thread_main|library)\.ts$/;
 
 /** The room that a file or folder of src/ belongs to, or null. */
 function roomOf(path: string): string | null {

@@ -64,6 +64,7 @@ export async function startRockpool({ name, folder, node, definitions }: Build, 
   defer(() => files.close());
   await files.createDirectory(`/${BUCKET}`);
   const pids = cluster.processes.nodes.map(({ kind, number }) => cluster.pid(kind, number));
+  // Builds before 0.6.0 have reader processes.
   for (const [, pid] of cluster.log("worker", 1).matchAll(/readerStarted pid=(\d+)/g))
     pids.push(Number(pid));
   const home = mkdtempSync(join(cluster.dir, "gateways-"));

@@ -39,11 +39,11 @@ export const CORE = [
   { name: "processes", seconds: 770, files: ["test/process/"] },
   { name: "mounts", seconds: 330, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
-  // With reader processes, as every host with eight cores has them.
+  // With data threads, as every host with four cores has them.
   {
-    name: "readers",
+    name: "threads",
     seconds: 660,
-    env: { ROCKPOOL_READERS: "2" },
+    env: { ROCKPOOL_THREADS: "2" },
     files: [
       ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
       ...below("test/process", "overflow overwriting s3. tiers tls workers"),
@@ -57,8 +57,7 @@ export const CORE = [
     name: "node-24",
     seconds: 60,
     node: 24,
-    command:
-      "node scripts/unit.mjs src/h2 src/tls src/kernels src/journal/codec src/worker/readers",
+    command: "node scripts/unit.mjs src/h2 src/tls src/kernels src/journal/codec src/data_plane",
   },
   // The files of "upgrades" differ from those of each release, because they gain that release.
   {
@@ -105,7 +104,7 @@ export const ROTATION = [
     name: "damage",
     seconds: 150,
     files: ["test/process/damage"],
-    env: { ROCKPOOL_READERS: "2" },
+    env: { ROCKPOOL_THREADS: "2" },
     watches: below("src", "journal/ kv/ worker/store/"),
   },
   {

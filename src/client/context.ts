@@ -46,9 +46,9 @@ export type ClientContext = {
   readonly replayMemory: ReplayMemory;
   /**
    * Limits whole reads of each mount, which end by themselves. Streams are not counted, since they
-   * last as long as their readers like.
+   * last as long as their readers like. The key of cached blocks is null.
    */
-  readonly readTurns: Semaphores<bigint>;
+  readonly readTurns: Semaphores<bigint | null>;
   /** The streams to which workers may send ahead of their readers. */
   readonly sendingAhead: Set<object>;
   /**

@@ -62,6 +62,8 @@ export type LocalRange = {
   readonly lengthBytes: number;
   /** Whether the memory of a piece is used again once the caller asks for the next one. */
   readonly reusesMemory: boolean;
+  /** Whether the worker expects the file to be in memory. */
+  readonly isInMemory?: boolean | undefined;
 };
 
 /** Reads blocks of a worker on this host from its disk, with their checksums verified. */

@@ -67,6 +67,8 @@ export const ERROR_REASONS = [
   "RESERVED",
   "EXTERNAL_CHANGE",
   "STALE_VERSION",
+  /** Bytes were damaged in transit, so another attempt may succeed. */
+  "CHECKSUM_MISMATCH",
 ] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 

@@ -34,8 +34,11 @@ export const stagedReference = union({
 });
 
 export interface StagingWriter {
-  /** Appends. The buffer may be reused when the promise resolves. */
-  write(bytes: Uint8Array): Promise<void>;
+  /**
+   * Appends. The buffer may be reused when the promise resolves, unless it is of the buffer pool.
+   * @param crcs those of its pages, if they are known
+   */
+  write(bytes: Uint8Array, crcs?: Uint32Array | null): Promise<void>;
   finish(): Promise<Staged>;
   abort(): Promise<void>;
 }

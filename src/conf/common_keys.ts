@@ -4,8 +4,10 @@
  */
 import {
   BOOLEAN,
+  BUFFER_MEMORY,
   classOf,
   DURATION,
+  integer,
   keySpec,
   LIST,
   LOCATION,
@@ -157,8 +159,16 @@ export const CommonKeys = {
     doc: "The user for requests to HDFS; unset: the user of the process",
   }),
   rockpoolCore: keySpec("rockpool.core", oneOf(["wasm", "js"]), "wasm", {
-    scope: "SERVER",
+    scope: "ALL",
     doc: "Which twin of the kernels computes checksums: WebAssembly or JavaScript",
+  }),
+  dataThreads: unsetKeySpec("rockpool.data.threads", integer({ min: 0, max: 64 }), {
+    scope: "ALL",
+    doc: "Threads that move bytes in each worker, mount and S3 gateway; unset: half of the cores, at most 16, and none below 4 cores or 1 GiB",
+  }),
+  bufferMemory: unsetKeySpec("rockpool.data.memory", BUFFER_MEMORY, {
+    scope: "ALL",
+    doc: "Budget of a process for the bytes that it moves, at most about 2 GiB; unset: 512 MiB, 64 MiB for each data thread, and a worker's `rockpool.worker.fetch.memory`",
   }),
   rpcServer: keySpec("rockpool.rpc.server", oneOf(["h2", "grpc-js"]), "h2", {
     scope: "SERVER",

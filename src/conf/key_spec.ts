@@ -242,3 +242,12 @@ export function unsetKeySpec<T>(
 ): KeySpec<NonNullable<T> | null> {
   return { key, type, defaultText: null, aliases: [], ...meaning };
 }
+
+export const BUFFER_MEMORY: ValueType<number> = {
+  ...DATASIZE,
+  expected: "a size of at least 4MB",
+  parse: (text) => {
+    const bytes = DATASIZE.parse(text);
+    return bytes !== null && bytes >= 4 * 1024 * 1024 ? bytes : null;
+  },
+};

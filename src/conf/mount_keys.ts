@@ -34,6 +34,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "The commit interval also applies to a file that is being rewritten, as by `program > log`. Its old version is then replaced before the close",
   }),
+  streams: keySpec("rockpool.mount.stream.enabled", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "Files of 64 MiB or more that are opened only for reading bypass the kernel's page cache, and direct I/O is asynchronous",
+  }),
   retainsWriteThrough: keySpec("rockpool.mount.write.through.replica.enabled", BOOLEAN, "true", {
     scope: "CLIENT",
     doc: "Workers keep all bytes of an open write-through, so that its program can go back to them, and the mount can restart",

@@ -4,6 +4,7 @@
  */
 import {
   BOOLEAN,
+  BUFFER_MEMORY,
   classOf,
   DATASIZE,
   DATASIZE_LIST,
@@ -20,15 +21,6 @@ import {
   unsetKeySpec,
   type ValueType,
 } from "./key_spec.ts";
-
-const FETCH_MEMORY: ValueType<number> = {
-  ...DATASIZE,
-  expected: "a size of at least 4MB",
-  parse: (text) => {
-    const bytes = DATASIZE.parse(text);
-    return bytes !== null && bytes >= 4 * 1024 * 1024 ? bytes : null;
-  },
-};
 
 /** Nine letters of permissions, as in the output of `ls`. */
 const POSIX_MODE: ValueType<number> = {
@@ -99,7 +91,7 @@ export const WorkerKeys = {
       doc: "Which blocks are evicted first: those read only once (LIRS), the least recently used, or by recency and frequency",
     },
   ),
-  fetchMemory: keySpec("rockpool.worker.fetch.memory", FETCH_MEMORY, "256MB", {
+  fetchMemory: keySpec("rockpool.worker.fetch.memory", BUFFER_MEMORY, "256MB", {
     scope: "WORKER",
     doc: "Memory for all ranges that are being read from peers and under stores; half of it may be read-ahead",
   }),
@@ -118,7 +110,7 @@ export const WorkerKeys = {
   }),
   readerProcesses: unsetKeySpec("rockpool.worker.reader.processes", integer({ min: 0, max: 64 }), {
     scope: "WORKER",
-    doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 8 cores",
+    doc: "A worker's data threads, unless `rockpool.data.threads` is set",
   }),
   prefetchesFiles: keySpec("rockpool.worker.fetch.prefetch.files", BOOLEAN, "true", {
     scope: "WORKER",

@@ -5,14 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
+import { pageCountOf } from "../kernels/block_kernel.ts";
 import { openKernels } from "../kernels/load.ts";
-import { encodePageChecksums, pageCountOf } from "../worker/store/page_checksums.ts";
+import { encodePageChecksums } from "../worker/store/page_checksums.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-local-blocks-"));
 after(() => rmSync(folder, { recursive: true }));
-const kernels = openKernels({ flavour: "wasm", arenaBytes: SLOT_BYTES });
+const kernels = openKernels({ flavour: "wasm", arenaBytes: CHUNK_BYTES });
 const blocks = new LocalBlocks();
 
 /** Writes a block as a worker keeps it. */
@@ -21,7 +22,7 @@ function store(blockId: bigint, content: Buffer): string {
   const crcs = Uint32Array.from({ length: pageCountOf(content.length) }, (_, page) =>
     kernels.crc32c(content.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES)),
   );
-  const side = encodePageChecksums({ blockId, lengthBytes: content.length, crcs }, kernels);
+  const side = encodePageChecksums({ blockId, lengthBytes: content.length, crcs });
   writeFileSync(join(folder, "checksums", `${blockId}`), side);
   writeFileSync(join(folder, `${blockId}`), content);
   return join(folder, `${blockId}`);
@@ -42,9 +43,9 @@ async function bytesOf(
 }
 
 test("LocalBlocks gives any range of a block", async () => {
-  const content = randomBytes(3 * SLOT_BYTES + 7);
+  const content = randomBytes(3 * CHUNK_BYTES + 7);
   const path = store(1n, content);
-  const places = [0, 1, PAGE_BYTES, SLOT_BYTES - 1, SLOT_BYTES + 5, content.length];
+  const places = [0, 1, PAGE_BYTES, CHUNK_BYTES - 1, CHUNK_BYTES + 5, content.length];
   for (const start of places)
     for (const end of places.filter((place) => place > start))
       for (const reusesMemory of [false, true]) {
@@ -54,13 +55,13 @@ test("LocalBlocks gives any range of a block", async () => {
 });
 
 test("LocalBlocks gives no byte of a damaged page, nor of another block", async () => {
-  const content = randomBytes(2 * SLOT_BYTES);
+  const content = randomBytes(2 * CHUNK_BYTES);
   const path = store(2n, content);
   const isLost = (error: unknown) => isRockpoolError(error, "DATA_LOSS");
   await assert.rejects(bytesOf(path, 3n, 0, 10), isLost);
   await assert.rejects(bytesOf(path, 2n, 0, content.length + 1), isLost);
-  content[SLOT_BYTES + 5] = (content[SLOT_BYTES + 5] ?? 0) ^ 1;
+  content[CHUNK_BYTES + 5] = (content[CHUNK_BYTES + 5] ?? 0) ^ 1;
   writeFileSync(path, content);
-  assert.equal((await bytesOf(path, 2n, 0, SLOT_BYTES)).length, SLOT_BYTES);
-  await assert.rejects(bytesOf(path, 2n, SLOT_BYTES, SLOT_BYTES + 1), isLost);
+  assert.equal((await bytesOf(path, 2n, 0, CHUNK_BYTES)).length, CHUNK_BYTES);
+  await assert.rejects(bytesOf(path, 2n, CHUNK_BYTES, CHUNK_BYTES + 1), isLost);
 });

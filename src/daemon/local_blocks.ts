@@ -3,99 +3,93 @@
  * that the worker keeps beside them, so this process needs the rights to read both.
  * @module
  */
+import { readSync } from "node:fs";
 import { type FileHandle, open, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { LocalBlockPort, LocalRange } from "../client/ports.ts";
-import { RockpoolError } from "../common/errors.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../common/limits.ts";
-import type { Kernels } from "../kernels/kernels.ts";
-import { openKernels } from "../kernels/load.ts";
-import { arenaBytesOf, SlotPool } from "../kernels/slot_pool.ts";
+import { messageOf, RockpoolError } from "../common/errors.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import type { Payload } from "../data_plane/payload.ts";
+import type { Task } from "../data_plane/thread_protocol.ts";
+import { pageCountOf } from "../kernels/block_kernel.ts";
+import { copyOf } from "../kernels/copy_bytes.ts";
 import {
   decodePageChecksums,
   firstDamagedPage,
   type PageChecksums,
 } from "../worker/store/page_checksums.ts";
 
-/** Pieces that are read and compared at once; others wait. */
-const SLOT_COUNT = 8;
-/** Pieces whose memory is kept to be used again. */
-const SPARE_MAX = 16;
+/** Pieces of one block that data threads read at a time. */
+const DEPTH_MAX = 8;
 
-type OpenBlock = {
-  readonly file: FileHandle;
-  readonly checksums: PageChecksums;
-  readonly reusesMemory: boolean;
+type OpenBlock = { readonly file: FileHandle; readonly checksums: PageChecksums };
+
+/** Reads pages that are in memory, and computes their checksums while the CPU has them cached. */
+export const READ_PAGES: Task<[into: Payload, descriptor: number, start: number], Uint32Array> = {
+  name: "readPages",
+  run(kernel, { bytes }, descriptor, start) {
+    try {
+      return kernel.pageCrcs(
+        bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, start)),
+      );
+    } catch (error) {
+      throw new RockpoolError("DATA_LOSS", `Cannot read a block: ${messageOf(error)}`);
+    }
+  },
 };
 
 export class LocalBlocks implements LocalBlockPort {
-  readonly #kernels: Kernels;
-  readonly #slots: SlotPool;
-  readonly #spare: ArrayBuffer[] = [];
-
-  constructor() {
-    this.#kernels = openKernels({ flavour: "wasm", arenaBytes: arenaBytesOf(SLOT_COUNT) });
-    this.#slots = new SlotPool(this.#kernels);
-  }
-
-  async *read(path: string, { blockId, startBytes, lengthBytes, reusesMemory }: LocalRange) {
+  async *read(path: string, range: LocalRange): AsyncGenerator<Uint8Array, void, undefined> {
+    const { blockId, startBytes, lengthBytes, reusesMemory, isInMemory = false } = range;
     const side = await readFile(join(dirname(path), "checksums", basename(path)));
-    const checksums = decodePageChecksums(side, this.#kernels);
+    const checksums = decodePageChecksums(side);
     const endBytes = startBytes + lengthBytes;
     if (checksums.blockId !== blockId || checksums.lengthBytes < endBytes)
       throw new RockpoolError("DATA_LOSS", `The checksums beside ${path} are of another block`);
-    const file = await open(path, "r");
-    const block = { file, checksums, reusesMemory };
-    let next: Promise<Uint8Array> | null = null;
+    const block = { file: await open(path, "r"), checksums };
+    const { pool, threads } = dataPlane();
+    /** Pieces are read ahead only where another thread does that. */
+    const depth = threads.length > 0 ? Math.min(threads.length, DEPTH_MAX) + 1 : isInMemory ? 1 : 2;
+    const reads: Promise<Payload>[] = [];
     try {
-      for (let at = startBytes; at < endBytes; ) {
-        const piece: Uint8Array = await (next ?? this.#piece(block, at, endBytes));
-        at += piece.length;
-        // Read while the caller uses this one.
-        next = at < endBytes ? this.#piece(block, at, endBytes) : null;
-        next?.catch(() => undefined); // thrown where it is awaited
-        yield piece;
-        if (reusesMemory) this.#keep(piece);
+      for (let at = startBytes; at < endBytes || reads.length > 0; ) {
+        while (at < endBytes && reads.length < (pool.hasSpare(CHUNK_BYTES) ? depth : 1)) {
+          const end = Math.min(endBytes, at - (at % PAGE_BYTES) + pool.chunkBytes);
+          const read = readPiece(block, at, end, isInMemory);
+          read.catch(() => undefined); // thrown where it is awaited
+          reads.push(read);
+          at = end;
+        }
+        using piece = await (reads.shift() as Promise<Payload>); // at least one was begun
+        yield reusesMemory ? piece.bytes : copyOf(piece.bytes);
       }
     } finally {
-      await next?.catch(() => undefined);
-      await file.close();
+      await Promise.allSettled(reads.map(async (read) => (await read).release()));
+      await block.file.close();
     }
   }
+}
 
-  #copy(bytes: Uint8Array): Uint8Array {
-    const memory = this.#spare.pop() ?? new ArrayBuffer(SLOT_BYTES);
-    const copy = new Uint8Array(memory, 0, bytes.length);
-    copy.set(bytes);
-    return copy;
-  }
+async function readPiece(block: OpenBlock, at: number, end: number, isInMemory: boolean) {
+  const { checksums } = block;
+  const firstPage = Math.floor(at / PAGE_BYTES);
+  const start = firstPage * PAGE_BYTES;
+  const pagesEnd = Math.min(pageCountOf(end) * PAGE_BYTES, checksums.lengthBytes);
+  using pages = dataPlane().pool.allocate(pagesEnd - start);
+  const crcs = await readPages(block, pages, start, isInMemory);
+  if (crcs.length < pageCountOf(pages.length) || firstDamagedPage(checksums, firstPage, crcs) >= 0)
+    throw new RockpoolError("DATA_LOSS", `Block ${checksums.blockId} is damaged on this host`);
+  return pages.slice(at - start, end - start);
+}
 
-  #keep({ buffer }: Uint8Array): void {
-    if (this.#spare.length < SPARE_MAX && buffer instanceof ArrayBuffer) this.#spare.push(buffer);
-  }
-
-  /** Verified bytes from a position to the end of a slot, or of the range. */
-  async #piece(
-    { file, checksums, reusesMemory }: OpenBlock,
-    at: number,
-    endBytes: number,
-  ): Promise<Uint8Array> {
-    const firstPage = Math.floor(at / PAGE_BYTES);
-    const start = firstPage * PAGE_BYTES;
-    const pagesEnd = Math.min(Math.ceil(endBytes / PAGE_BYTES) * PAGE_BYTES, checksums.lengthBytes);
-    const lengthBytes = Math.min(SLOT_BYTES, pagesEnd - start);
-    const slot = await this.#slots.whenFree();
-    try {
-      const { bytesRead } = await file.read(slot.bytes, 0, lengthBytes, start);
-      const pages = { offsetBytes: slot.offsetBytes, lengthBytes, firstPage };
-      const scratch = new Uint32Array(SLOT_BYTES / PAGE_BYTES);
-      const damaged = firstDamagedPage(this.#kernels, checksums, pages, scratch);
-      if (bytesRead < lengthBytes || damaged >= 0)
-        throw new RockpoolError("DATA_LOSS", `Block ${checksums.blockId} is damaged on this host`);
-      const bytes = slot.bytes.subarray(at - start, Math.min(endBytes - start, lengthBytes));
-      return reusesMemory ? this.#copy(bytes) : Uint8Array.prototype.slice.call(bytes);
-    } finally {
-      this.#slots.release(slot);
-    }
-  }
+/**
+ * A read that may wait for a device goes to Node's own threads. @returns the CRCs of what it got
+ */
+async function readPages({ file }: OpenBlock, into: Payload, start: number, isInMemory: boolean) {
+  const plane = dataPlane();
+  if (isInMemory) return plane.run(into, READ_PAGES, into, file.fd, start);
+  const { bytesRead } = await file.read(into.bytes, 0, into.length, start);
+  using read = into.slice(0, bytesRead);
+  return await plane.crcsOf(read);
 }

@@ -20,6 +20,8 @@ import { formatHostPort } from "../conf/key_spec.ts";
 import { isMountReadOnly, MountKeys } from "../conf/mount_keys.ts";
 import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import { releaseAll } from "../data_plane/payload.ts";
 import { Spool } from "../fuse/files/scratch.ts";
 import { Accounts } from "../fuse/host/accounts.ts";
 import { FuseDevice, type RequestHandler } from "../fuse/kernel/device.ts";
@@ -115,8 +117,10 @@ function deviceFor(
   const handler: RequestHandler = {
     take(request) {
       void profiler.answer(request).then((answer) => {
-        if (answer !== null && !device.send(request.unique, answer.header, answer.pieces))
-          answer.undo?.();
+        if (answer === null) return;
+        const { header, pieces = [], undo } = answer;
+        if (!device.send(request.unique, header, pieces)) undo?.();
+        releaseAll(pieces);
       });
     },
     interrupt: (unique) => files.interrupt(unique),
@@ -225,6 +229,7 @@ class MountDaemon implements Daemon {
         dropPages: async (node) => this.#mounted?.device.dropPages(node),
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
+      streams: configuration.get(MountKeys.streams),
       followsRewrites: configuration.get(MountKeys.followsRewrites),
       retainsWriteThrough: configuration.get(MountKeys.retainsWriteThrough),
       validMs: configuration.get(MountKeys.metadataTime),
@@ -257,6 +262,7 @@ class MountDaemon implements Daemon {
     device.pause();
     const deadlineMs = performance.now() + DRAIN_MS;
     while (!device.isDrained && performance.now() < deadlineMs) await sleep(DRAIN_POLL_MS);
+    await dataPlane().settled();
     const suspended = await files.suspend();
     if (recovery.prepareHandover()) {
       this.#log("info", "handedOver");

@@ -8,6 +8,7 @@ import { constants } from "node:os";
 import type { FileStatus } from "../client/file_status.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { invariant } from "../common/invariant.ts";
+import { lengthOfAll, Payload } from "../data_plane/payload.ts";
 import { Cluster } from "./cluster.ts";
 import { hasLostWrites, reportFailure } from "./files/handle.ts";
 import { OpenFiles } from "./files/open_files.ts";
@@ -45,12 +46,13 @@ import { Tree } from "./tree.ts";
 /** The header of an answer, and pieces of its body that are sent from where they are. */
 export type Answer = {
   readonly header: Uint8Array;
-  readonly pieces?: readonly Uint8Array[];
+  /** The receiver releases them. */
+  readonly pieces?: readonly Payload[];
   /** Releases the node or handle that it gives out, if the kernel no longer waits for it. */
   readonly undo?: () => void;
 };
 /** A whole message, the pieces of a body, or plain success. */
-type Result = Answer | Uint8Array | readonly Uint8Array[] | undefined;
+type Result = Answer | Uint8Array | readonly Payload[] | undefined;
 
 export type MountEvent =
   /** Changes of a file have not reached the cluster. */
@@ -77,6 +79,7 @@ export type MountParts = {
   readonly commitIntervalMs?: number;
   /** That also holds for a file that is being rewritten; default: no. */
   readonly followsRewrites?: boolean;
+  readonly streams?: boolean;
   /** Default: true. */
   readonly retainsWriteThrough?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
@@ -110,6 +113,7 @@ const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
 
 export class MountedFiles {
   readonly #view: View;
+  readonly #streams: boolean;
   readonly #files: OpenFiles;
   readonly #tree: Tree;
   readonly #directories: Directories;
@@ -149,6 +153,7 @@ export class MountedFiles {
     const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
     const external = new ExternalWrites(view);
     this.#view = view;
+    this.#streams = parts.streams === true;
     this.#files = new OpenFiles(
       {
         view,
@@ -156,6 +161,7 @@ export class MountedFiles {
         kernel,
         recorder,
         commitIntervalMs,
+        streams: this.#streams,
         followsRewrites: parts.followsRewrites === true,
         retainsWriteThrough: parts.retainsWriteThrough !== false,
       },
@@ -219,8 +225,7 @@ export class MountedFiles {
       const result = (await this.#answer(request)) ?? [];
       if (result instanceof Uint8Array) return { header: result };
       if ("header" in result) return result;
-      const bodyBytes = result.reduce((sum, piece) => sum + piece.length, 0);
-      return { header: headerOf(unique, bodyBytes), pieces: result };
+      return { header: headerOf(unique, lengthOfAll(result)), pieces: result };
     } catch (error) {
       const { code, errno, cause } = fuseErrorOf(error);
       if (!EXPECTED.has(code))
@@ -243,7 +248,7 @@ export class MountedFiles {
     const files = this.#files;
     switch (operation.kind) {
       case "init":
-        return initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES));
+        return initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES), this.#streams);
       case "read": {
         const handle = files.get(operation.handle);
         if (hasLostWrites(handle)) reportFailure(handle);
@@ -350,7 +355,7 @@ export class MountedFiles {
       case "link":
         return this.#entry(unique, await tree.link(actor, node, operation));
       case "readSymbolicLink":
-        return [await tree.readSymbolicLink(actor, node)];
+        return [Payload.of(await tree.readSymbolicLink(actor, node))];
       case "unlink":
       case "removeDirectory":
         return void (await tree.remove(actor, node, operation));
@@ -418,5 +423,5 @@ export class MountedFiles {
 function sized(unique: number, value: Uint8Array, lengthBytes: number): Result {
   if (lengthBytes === 0) return countAnswer(unique, value.length);
   if (value.length > lengthBytes) throw new FuseError("ERANGE");
-  return [value];
+  return [Payload.of(value)];
 }

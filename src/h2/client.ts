@@ -7,8 +7,9 @@ import { performance } from "node:perf_hooks";
 import { openSocket } from "../tls/dial.ts";
 import { Dial } from "../world/dialer.ts";
 import type { Http2Connection } from "./connection.ts";
+import { LONG_FRAME_BYTES } from "./output.ts";
 import { WINDOW_BYTES_DEFAULT } from "./settings.ts";
-import { Http2Socket, SocketBuffers, type SocketOptions } from "./socket.ts";
+import { Http2Socket, SocketBuffers } from "./socket.ts";
 
 export type ClientOptions = {
   readonly host: string;
@@ -27,7 +28,6 @@ export type ClientOptions = {
 
 const ALPN = ["h2"];
 const WATCH_MS = 1000;
-const FRAME_BYTES_MAX = 128 * 1024;
 const FIELDS_BYTES_MAX = 64 * 1024;
 const CONNECTION_WINDOW_BYTES_MIN = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES_MAX = 32 * 1024 * 1024;
@@ -43,8 +43,7 @@ export class Http2Client {
 
   constructor(
     dialled: Socket,
-    options: Pick<ClientOptions, "windowBytes" | "keepalive" | "onLeaving"> &
-      Pick<SocketOptions, "beforePong">,
+    options: Pick<ClientOptions, "windowBytes" | "keepalive" | "onLeaving">,
     onEstablished = () => {},
   ) {
     const { keepalive = null } = options;
@@ -68,12 +67,11 @@ export class Http2Client {
           ),
           maxConcurrentStreams: 0,
           initialWindowSize: windowBytes,
-          maxFrameSize: FRAME_BYTES_MAX,
+          maxFrameSize: LONG_FRAME_BYTES,
           maxHeaderListSize: FIELDS_BYTES_MAX,
         },
         patience: { helloMs: NEVER_MS, frameMs: NEVER_MS, keepalive, idleMs: NEVER_MS },
         buffers,
-        beforePong: options.beforePong,
         onRequest: () => null,
         onEstablished,
         onLeaving: leaving,

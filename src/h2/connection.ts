@@ -183,8 +183,25 @@ export class Http2Connection implements FrameReceiver, StreamHost {
       this.#leaving === "no" &&
       !this.#isPeerLeaving &&
       this.#nextId <= STREAM_ID_MAX &&
-      this.#streams.size < this.#outbox.peer.maxConcurrentStreams
+      this.#streams.size < this.streamsMax
     );
+  }
+
+  /** Where the next bytes belong, if they are data that a handler takes in place. */
+  get target(): Buffer | null {
+    const { expectedDataBytes } = this.#reader;
+    if (expectedDataBytes === 0 || this.#dataStream?.isOpen !== true) return null;
+    return this.#dataStream.handler?.target?.()?.subarray(0, expectedDataBytes) ?? null;
+  }
+
+  /** The data that waits in the stream whose turn is next. */
+  get nextDataBytes(): number {
+    return this.#outbox.nextDataBytes;
+  }
+
+  /** How many streams the peer takes at a time. */
+  get streamsMax(): number {
+    return this.#outbox.peer.maxConcurrentStreams;
   }
 
   /**

@@ -48,6 +48,12 @@ export class FrameReader {
     return this.#headBytes > 0 || this.#isInPayload;
   }
 
+  /** How many of the next bytes are known to be data of the current frame. */
+  get expectedDataBytes(): number {
+    const isInData = this.#isInPayload && this.#type === FrameType.data && this.#paddingBytes >= 0;
+    return isInData ? this.#missingBytes : 0;
+  }
+
   /** Reads the next bytes. @throws ConnectionError; `read` must not be called again then */
   read(bytes: Buffer): void {
     let at = 0;

@@ -7,29 +7,30 @@ import { promises as dns } from "node:dns";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Door, type ServerTls } from "../tls/door.ts";
-import { Http2Socket, type Remote, SocketBuffers, type SocketOptions } from "./socket.ts";
+import { Http2Socket, type Remote, remoteOf, SocketBuffers, type SocketOptions } from "./socket.ts";
 
-/** Other processes, which serve some requests of a connection and relay the rest. */
-export interface Relays {
-  /** @returns false when none can take the connection */
-  take(accepted: Socket): boolean;
-  /** @param serve gets the relay's connection for each one that was taken */
-  onRelayed(serve: (socket: Socket, remote: Remote) => void): void;
-}
+/** Gets the events of one connection. */
+export type ConnectionEventHandlers = Pick<SocketOptions, "onRequest" | "beforePong"> & {
+  readonly onClose?: () => void;
+};
 
-export type ListenerOptions = Pick<SocketOptions, "connection" | "patience" | "onRequest"> & {
+export type ListenerOptions = Pick<SocketOptions, "connection" | "patience"> & {
   /** How often the connections are checked for silent peers. */
   readonly watchMs: number;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
-  readonly relays?: Relays | undefined;
-};
+} & (
+    | ConnectionEventHandlers
+    | { readonly onConnection: (remote: Remote) => ConnectionEventHandlers }
+  );
 
-export const ALPN = ["h2"];
+const ALPN = ["h2"];
 /** All workers connect at once to a master that starts. Node's default is 511. */
 const BACKLOG = 4096;
 
 export class Http2Listener {
+  /** Gets each accepted connection. It may pass it to the listener of another thread instead. */
+  handOver = (accepted: Socket): void => this.admit(accepted);
   readonly #options: ListenerOptions;
   /** One for each address. */
   readonly #servers = new Set<Server>();
@@ -42,7 +43,6 @@ export class Http2Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options;
-    options.relays?.onRelayed((socket, remote) => this.#accept(socket, remote));
     const take = (socket: Socket) => this.#accept(socket);
     this.#door =
       options.tls === undefined ? null : new Door({ tls: options.tls, protocols: ALPN, take });
@@ -79,30 +79,38 @@ export class Http2Listener {
 
   #listenOn(where: ListenOptions): Promise<number> {
     return new Promise((resolve, reject) => {
-      const server = createServer({ pauseOnConnect: true, noDelay: true }, (accepted) => {
-        if (this.#options.relays?.take(accepted) === true) return;
-        if (this.#door === null) this.#accept(accepted);
-        else this.#door.admit(accepted);
-      });
+      const server = createServer({ pauseOnConnect: true, noDelay: true }, (accepted) =>
+        this.handOver(accepted),
+      );
       server.once("error", reject);
       server.listen({ ...where, backlog: BACKLOG }, () => {
         server.off("error", reject);
         this.#servers.add(server);
-        this.#watch ??= setInterval(() => this.#look(), this.#options.watchMs).unref();
         const address = server.address();
         resolve(typeof address === "object" && address !== null ? address.port : (where.port ?? 0));
       });
     });
   }
 
-  #accept(accepted: Socket, remote?: Remote): void {
+  /** Serves a connection that has not been read yet. */
+  admit(accepted: Socket): void {
+    this.#watch ??= setInterval(() => this.#look(), this.#options.watchMs).unref();
+    if (this.#door === null) this.#accept(accepted);
+    else this.#door.admit(accepted);
+  }
+
+  #accept(accepted: Socket): void {
+    const options = this.#options;
+    const { connection, patience } = options;
+    const { onRequest, beforePong, onClose } =
+      "onConnection" in options ? options.onConnection(remoteOf(accepted)) : options;
     const socket: Http2Socket = new Http2Socket(
       accepted,
       {
-        ...this.#options,
-        remote,
+        ...{ connection, patience, onRequest, beforePong },
         buffers: this.#buffers,
         onClose: () => {
+          onClose?.();
           this.#sockets.delete(socket);
           if (this.#sockets.size === 0) this.#onEmpty?.();
         },

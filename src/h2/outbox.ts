@@ -14,11 +14,6 @@ import { defaultSettings, TABLE_BYTES_DEFAULT, WINDOW_BYTES_DEFAULT } from "./se
 
 /** Shortest DATA frame at the end of a buffer, unless the stream has no more data. */
 const DATA_BYTES_MIN = 4096;
-/**
- * Longest DATA frame that is sent, even if the peer accepts longer ones: other streams wait
- * meanwhile.
- */
-const TURN_BYTES_MAX = 64 * 1024;
 
 /** The sending side of a stream. */
 export interface Sender {
@@ -53,6 +48,10 @@ export class Outbox {
 
   get hasOutput(): boolean {
     return this.#framesEnd > this.#framesStart || this.#line.length > 0;
+  }
+
+  get nextDataBytes(): number {
+    return this.#line[0]?.queue.pendingBytes ?? 0;
   }
 
   /** Bytes of frames about the connection that are not sent yet. */
@@ -167,7 +166,7 @@ export class Outbox {
     let hasSentData = false;
     while (!queue.isEmpty) {
       const windowBytes = Math.max(0, Math.min(this.#windowBytes, sender.sendWindowBytes));
-      const frameBytesMax = Math.min(this.peer.maxFrameSize, TURN_BYTES_MAX);
+      const frameBytesMax = Math.min(this.peer.maxFrameSize, output.turnBytesMax);
       const blockPrefix = this.#mustResizeTable ? NO_DYNAMIC_TABLE : null;
       const room = { output, frameBytesMax, windowBytes, blockPrefix };
       if (queue.isHeadersNext) {

@@ -6,12 +6,20 @@
  *     pieces:  | frame header | data, where it lies      | frame header | short data | …
  * @module
  */
+import { CHUNK_BYTES } from "../common/limits.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
 
 /** Below this length copying costs less than one more piece to write. */
 const APART_BYTES_MIN = 8 * 1024;
 
+/** Longest DATA frame of a short output, even if the peer takes longer ones: other streams wait. */
+const TURN_BYTES_MAX = 64 * 1024;
+/** A long output has room for a chunk with its head, in one frame. */
+export const LONG_FRAME_BYTES = CHUNK_BYTES + 4096;
+
 export class Output {
   readonly buffer: Buffer;
+  readonly turnBytesMax: number;
   #pieces: Uint8Array[] = [];
   /** End of the part of the buffer that `#pieces` replaces. */
   #doneBytes = 0;
@@ -22,6 +30,7 @@ export class Output {
   /** @param isCopied whether all data is copied into the buffer: for sockets that encrypt */
   constructor(buffer: Buffer, isCopied = false) {
     this.buffer = buffer;
+    this.turnBytesMax = buffer.length >= LONG_FRAME_BYTES ? LONG_FRAME_BYTES : TURN_BYTES_MAX;
     this.#apartBytesMin = isCopied ? Infinity : APART_BYTES_MIN;
   }
 
@@ -31,7 +40,7 @@ export class Output {
    */
   put(bytes: Uint8Array, at: number): boolean {
     if (bytes.length < this.#apartBytesMin) {
-      this.buffer.set(bytes, at);
+      copyBytes(bytes, this.buffer, at);
       return false;
     }
     if (at > this.#doneBytes) this.#pieces.push(this.buffer.subarray(this.#doneBytes, at));

@@ -3,7 +3,8 @@
  * buffer, and write from a pool of buffers.
  *
  * One read buffer is enough, because Node passes on each read before it begins the next; code that
- * keeps bytes must copy them. Requests that were read together are answered in one write. The next
+ * keeps bytes must copy them. Only the rest of a long DATA frame is read where its stream wants it.
+ * Requests that were read together are answered in one write. The next
  * buffer is filled only when the system has taken the last one, so that urgent frames can still
  * overtake waiting data.
  * @module
@@ -12,9 +13,11 @@ import { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket } from "node:tls";
 import { RoundTrips } from "../common/round_trips.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import type { Payload } from "../data_plane/payload.ts";
 import { type Standing, standingOf } from "../tls/door.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
-import { Output } from "./output.ts";
+import { LONG_FRAME_BYTES, Output } from "./output.ts";
 import type { Field } from "./static_table.ts";
 import type { Http2Stream, StreamHandler } from "./stream.ts";
 
@@ -24,20 +27,31 @@ import type { Http2Stream, StreamHandler } from "./stream.ts";
 const READ_BYTES = 256 * 1024;
 const WRITE_BYTES = 256 * 1024;
 const FREE_BUFFERS_MAX = 16;
+/** A shorter rest of a frame is not worth a read of its own. */
+const IN_PLACE_BYTES_MIN = 32 * 1024;
+/** After a read in place, the next frame is probably long, too, and this takes its head. */
+const HEAD_BYTES = 1024;
+/** Long frames delay other streams. So after a write that took this long, frames are short. */
+const SLOW_WRITE_MS = 50;
+const SHORT_FRAMES_MS = 1000;
 /** Time for the peer to read a GOAWAY and close the connection. */
 const GOODBYE_MS = 1000;
 
 /** Memory that the sockets of a listener share. */
 export class SocketBuffers {
   readonly incoming = Buffer.allocUnsafeSlow(READ_BYTES);
-  readonly #free: Buffer[] = [];
+  readonly head = this.incoming.subarray(0, HEAD_BYTES);
+  readonly #short: Buffer[] = [];
+  readonly #long: Buffer[] = [];
 
-  take(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(WRITE_BYTES);
+  take(isLong = false): Buffer {
+    if (isLong) return this.#long.pop() ?? Buffer.allocUnsafeSlow(LONG_FRAME_BYTES);
+    return this.#short.pop() ?? Buffer.allocUnsafeSlow(WRITE_BYTES);
   }
 
   give(buffer: Buffer): void {
-    if (this.#free.length < FREE_BUFFERS_MAX) this.#free.push(buffer);
+    const free = buffer.length === WRITE_BYTES ? this.#short : this.#long;
+    if (free.length < FREE_BUFFERS_MAX) free.push(buffer);
   }
 }
 
@@ -66,9 +80,7 @@ export function remoteOf(socket: Socket): Remote {
 }
 
 export type SocketOptions = {
-  /** The client behind a relay. Left out: the socket's own peer. */
-  readonly remote?: Remote | undefined;
-  /** A relay answers a PING only after a round trip to its other side. */
+  /** A PING is answered only after this has resolved. */
   readonly beforePong?: (() => Promise<void>) | undefined;
   readonly connection: ConnectionOptions;
   readonly patience: Patience;
@@ -91,7 +103,11 @@ type Handle = { useUserBuffer?: (buffer: Buffer) => void };
  * Lets a TLS socket that is already open do what the option `onread` does for one that connects.
  * @returns false when this version of Node does it in another way
  */
-function decryptInto(socket: TLSSocket, buffer: Buffer, callback: (count: number) => boolean) {
+function decryptInto(
+  socket: TLSSocket,
+  buffer: Buffer,
+  callback: (count: number, into: Buffer) => boolean,
+) {
   const keyOf = (name: string) =>
     Object.getOwnPropertySymbols(socket).find(({ description }) => description === name);
   const [bufferKey, callbackKey] = [keyOf("kBuffer"), keyOf("kBufferCb")];
@@ -105,15 +121,23 @@ function decryptInto(socket: TLSSocket, buffer: Buffer, callback: (count: number
   return true;
 }
 
-/** Lets an accepted socket read into the given buffer. */
-function takeOver(accepted: Socket, onRead: (bytes: Buffer) => void, buffer: Buffer): Socket {
+/**
+ * Lets an accepted socket read into given memory.
+ * @param next asked before each read of a plain connection; the others read into `incoming`
+ */
+function takeOver(
+  accepted: Socket,
+  onRead: (bytes: Buffer) => void,
+  incoming: Buffer,
+  next: () => Buffer,
+): Socket {
   const holder = accepted as unknown as { _handle: object | null };
   const handle = holder._handle;
-  const callback = (count: number) => {
-    onRead(buffer.subarray(0, count));
+  const callback = (count: number, into: Buffer) => {
+    onRead(into.subarray(0, count));
     return true;
   };
-  if (accepted instanceof TLSSocket && decryptInto(accepted, buffer, callback)) return accepted;
+  if (accepted instanceof TLSSocket && decryptInto(accepted, incoming, callback)) return accepted;
   // A version of Node may keep the handle elsewhere. That works, too, but Node allocates memory for
   // each read. With TLS, whose reads are short, garbage collection then takes a third of the time.
   if (accepted instanceof TLSSocket || handle === null || typeof handle !== "object") {
@@ -124,7 +148,7 @@ function takeOver(accepted: Socket, onRead: (bytes: Buffer) => void, buffer: Buf
   // new socket.
   holder._handle = null;
   accepted.destroy();
-  return new Socket({ handle, onread: { buffer, callback } } as ConstructorParameters<
+  return new Socket({ handle, onread: { buffer: next, callback } } as ConstructorParameters<
     typeof Socket
   >[0]);
 }
@@ -152,10 +176,13 @@ export class Http2Socket implements ConnectionHandler {
   #progressMs: number;
   readonly #presence: { leftMs: number | null } = { leftMs: null };
   #isKept = false;
+  /** The memory of the next read in place, which must stay although its stream may end. */
+  #target: Payload | null = null;
+  #shortFramesUntilMs = 0;
 
   constructor(accepted: Socket, options: SocketOptions, nowMs: number) {
     this.#options = options;
-    const { peer, standing } = options.remote ?? remoteOf(accepted);
+    const { peer, standing } = remoteOf(accepted);
     this.peer = peer;
     this.standing = standing;
     this.#openedMs = nowMs;
@@ -166,7 +193,12 @@ export class Http2Socket implements ConnectionHandler {
     const { incoming } = options.buffers;
     // Bytes that were read to find out whether the connection is encrypted.
     const early = accepted.readableLength > 0 ? (accepted.read() as Buffer) : null;
-    this.#socket = takeOver(accepted, (bytes) => this.#read(bytes), incoming);
+    this.#socket = takeOver(
+      accepted,
+      (bytes) => this.#read(bytes),
+      incoming,
+      () => this.#nextTarget(),
+    );
     this.#socket.on("error", () => {}); // "close" follows, and is handled
     this.#socket.on("end", () => {
       this.#isEnding = true; // Node also closes our side.
@@ -177,6 +209,7 @@ export class Http2Socket implements ConnectionHandler {
       this.#presence.leftMs = performance.now();
       this.connection.close();
       this.#written();
+      this.#dropTarget();
       this.pingAnswered();
       options.onClose();
     });
@@ -226,6 +259,22 @@ export class Http2Socket implements ConnectionHandler {
     });
   }
 
+  #nextTarget(): Buffer {
+    const { incoming, head } = this.#options.buffers;
+    const wasInPlace = this.#dropTarget();
+    const target = this.#isEnding ? null : this.connection.target;
+    if (target === null || target.length < IN_PLACE_BYTES_MIN)
+      return wasInPlace && target === null ? head : incoming;
+    this.#target = dataPlane().pool.share(target);
+    return target;
+  }
+
+  #dropTarget(): boolean {
+    using target = this.#target;
+    this.#target = null;
+    return target !== null;
+  }
+
   #read(bytes: Buffer): void {
     this.#hasHeard = true;
     this.#isReading = true;
@@ -241,7 +290,11 @@ export class Http2Socket implements ConnectionHandler {
   #flush(): void {
     const { buffers } = this.#options;
     while (this.#writing === null && !this.#isEnding && this.connection.hasOutput) {
-      const output = new Output(buffers.take(), this.#socket instanceof TLSSocket);
+      const isEncrypted = this.#socket instanceof TLSSocket;
+      const beganMs = performance.now();
+      const hasMuch = this.connection.nextDataBytes > WRITE_BYTES;
+      const isLong = hasMuch && !isEncrypted && beganMs >= this.#shortFramesUntilMs;
+      const output = new Output(buffers.take(isLong), isEncrypted);
       const lengthBytes = this.connection.fill(output);
       if (lengthBytes === 0) {
         buffers.give(output.buffer);
@@ -250,6 +303,8 @@ export class Http2Socket implements ConnectionHandler {
       this.#writing = output;
       this.#write(output.pieces(lengthBytes), () => {
         if (this.#writing !== output) return;
+        const nowMs = performance.now();
+        if (nowMs - beganMs > SLOW_WRITE_MS) this.#shortFramesUntilMs = nowMs + SHORT_FRAMES_MS;
         this.#written();
         this.#flush();
       });

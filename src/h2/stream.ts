@@ -21,6 +21,8 @@ export interface StreamHandler {
   fields(fields: readonly Field[]): void;
   /** Received data, valid until this returns. Call `credit` to let the peer send more. */
   data(bytes: Buffer): void;
+  /** Memory in which it would like its next data to arrive, so that it need not copy them. */
+  target?(): Buffer | null;
   /** The peer has sent everything. */
   end(): void;
   /** Some waiting data was sent, so `pendingBytes` is smaller. */

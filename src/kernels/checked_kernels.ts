@@ -5,8 +5,7 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
-import { CHUNK_HEADER_BYTES_MAX } from "./chunk_header.ts";
-import { type Kernels, type PagedChunk, pageCountOf, type RecordScan } from "./kernels.ts";
+import type { Kernels, RecordScan } from "./kernels.ts";
 
 /**
  * One flavour of the kernels. As {@link Kernels}, but the ranges are known to be within `memory`.
@@ -19,9 +18,6 @@ export interface RawKernels {
   /** CRC of bytes anywhere. */
   crc(bytes: Uint8Array, seed: number): number;
   crcInMemory(offsetBytes: number, lengthBytes: number, seed: number): number;
-  /** @returns the number of pages */
-  pageCrcs(offsetBytes: number, lengthBytes: number, pageBytes: number, into: Uint32Array): number;
-  frameChunk(chunk: PagedChunk): number;
   /** @param recordsMax length of `offsetsInto`; Infinity without it */
   scanRecords(
     offsetBytes: number,
@@ -55,33 +51,6 @@ export class CheckedKernels implements Kernels {
     return this.#raw.crcInMemory(offsetBytes, lengthBytes, seed);
   }
 
-  pageCrcsInMemory(
-    offsetBytes: number,
-    lengthBytes: number,
-    pageBytes: number,
-    into: Uint32Array,
-  ): number {
-    this.#check(offsetBytes, lengthBytes);
-    invariant(Number.isInteger(pageBytes) && pageBytes > 0, "a page has bytes");
-    const expected = pageCountOf(lengthBytes, pageBytes);
-    invariant(into.length >= expected, "there is room for each page's CRC");
-    const count = this.#raw.pageCrcs(offsetBytes, lengthBytes, pageBytes, into);
-    invariant(count === expected, "every page has its CRC");
-    return count;
-  }
-
-  frameChunkInMemory(chunk: PagedChunk): number {
-    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
-    this.#check(offsetBytes, lengthBytes);
-    invariant(crcs.length === pageCountOf(lengthBytes, pageBytes), "every page has its CRC");
-    invariant(
-      dataOffset >= offsetBytes && dataOffset + dataBytes <= offsetBytes + lengthBytes,
-      "only verified bytes are framed",
-    );
-    invariant(dataOffset - CHUNK_HEADER_BYTES_MAX >= this.arenaOffset, "a header fits before data");
-    return this.#raw.frameChunk(chunk);
-  }
-
   scanRecordsInMemory(
     offsetBytes: number,
     lengthBytes: number,
@@ -104,11 +73,11 @@ export class CheckedKernels implements Kernels {
   }
 }
 
-export function noMemory(arenaBytes: number, remedy: string, cause: unknown): RockpoolError {
+export function noMemory(arenaBytes: number, cause: unknown): RockpoolError {
   return new RockpoolError(
     "RESOURCE_EXHAUSTED",
     `Cannot allocate ${arenaBytes} bytes of kernel memory`,
-    remedy,
+    "Give the process more memory",
     { cause },
   );
 }

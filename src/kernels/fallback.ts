@@ -9,10 +9,8 @@
  */
 import { invariant } from "../common/invariant.ts";
 import { CheckedKernels, noMemory, type RawKernels } from "./checked_kernels.ts";
-import { chunkHeaderBytes, putChunkHeader } from "./chunk_header.ts";
 import {
   type Kernels,
-  type PagedChunk,
   RECORD_CRC_OFFSET,
   RECORD_HEADER_BYTES,
   type RecordScan,
@@ -162,26 +160,6 @@ class FallbackKernels implements RawKernels {
     return crcOfRange(this.memory, offsetBytes, offsetBytes + lengthBytes, seed);
   }
 
-  pageCrcs(offsetBytes: number, lengthBytes: number, pageBytes: number, into: Uint32Array): number {
-    const end = offsetBytes + lengthBytes;
-    let count = 0;
-    for (let at = offsetBytes; at < end; at += pageBytes) {
-      into[count++] = crcOfRange(this.memory, at, Math.min(at + pageBytes, end), 0);
-    }
-    return count;
-  }
-
-  frameChunk(chunk: PagedChunk): number {
-    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
-    const end = offsetBytes + lengthBytes;
-    for (let page = 0, at = offsetBytes; at < end; page++, at += pageBytes)
-      if (crcOfRange(this.memory, at, Math.min(at + pageBytes, end), 0) !== crcs[page])
-        return ~page;
-    const headerBytes = chunkHeaderBytes(dataBytes);
-    putChunkHeader(this.memory, dataOffset - headerBytes, dataBytes);
-    return headerBytes;
-  }
-
   scanRecords(
     offsetBytes: number,
     lengthBytes: number,
@@ -218,7 +196,6 @@ export function openFallbackKernels(options: { readonly arenaBytes: number }): K
   try {
     return new CheckedKernels(new FallbackKernels(new Uint8Array(options.arenaBytes)));
   } catch (cause) {
-    const remedy = "Lower the count of I/O slots, or give the process more memory";
-    throw noMemory(options.arenaBytes, remedy, cause);
+    throw noMemory(options.arenaBytes, cause);
   }
 }

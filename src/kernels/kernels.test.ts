@@ -115,30 +115,11 @@ for (const kernels of both) {
     );
   });
 
-  test(`${flavour} pageCrcsInMemory() gives each page the CRC of its bytes`, () => {
-    fc.assert(
-      fc.property(anyLength, fc.integer({ min: 1, max: 70_000 }), (length, someBytes) => {
-        const pageBytes = Math.max(someBytes, Math.ceil(length / 5000));
-        const offset = putInArena(kernels, NOISE.subarray(0, length), 5);
-        const into = new Uint32Array(Math.ceil(length / pageBytes) + 1).fill(0xdeadbeef);
-        const count = kernels.pageCrcsInMemory(offset, length, pageBytes, into);
-        assert.equal(count, into.length - 1);
-        assert.equal(into[count], 0xdeadbeef);
-        for (let page = 0; page < count; page++) {
-          const bytes = NOISE.subarray(page * pageBytes, Math.min((page + 1) * pageBytes, length));
-          assert.equal(into[page], nativeCrc32c(bytes));
-        }
-      }),
-    );
-  });
-
   test(`${flavour} kernels refuse a range outside of their memory`, () => {
     const end = kernels.memory.length;
     assert.throws(() => kernels.crc32cInMemory(end - 1, 2), InvariantError);
     assert.throws(() => kernels.crc32cInMemory(-1, 2), InvariantError);
     assert.throws(() => kernels.crc32cInMemory(Number.NaN, 2), InvariantError);
-    const none = new Uint32Array(0);
-    assert.throws(() => kernels.pageCrcsInMemory(kernels.arenaOffset, 1, 1, none), InvariantError);
     assert.throws(() => kernels.scanRecordsInMemory(end, 1), InvariantError);
   });
 

@@ -1,8 +1,9 @@
 /**
- * The kernels: checksums and scans, in WebAssembly or in TypeScript, behind one interface. Open
- * them with `openKernels` of `load.ts`, once per thread, since each instance has its own memory.
+ * The kernels of the journal: checksums and scans, in WebAssembly or in TypeScript, behind one
+ * interface. Open them with `openKernels` of `load.ts`, once per thread, since each instance has
+ * its own memory.
  *
- * The `…InMemory` calls need their bytes in `memory`, where the I/O buffers are, too (slots).
+ * The `…InMemory` calls need their bytes in `memory`.
  * Offsets are in bytes from the start of `memory`. A range outside of `memory` is a bug of the
  * caller.
  * @module
@@ -22,21 +23,6 @@ export interface Kernels {
   /** CRC-32C of bytes in `memory`. */
   crc32cInMemory(offsetBytes: number, lengthBytes: number, seed?: number): number;
   /**
-   * Computes one CRC per page of bytes in `memory`, and writes them to `into`, which must have room
-   * for all. The last page may be shorter than `pageBytes`. @returns the number of pages
-   */
-  pageCrcsInMemory(
-    offsetBytes: number,
-    lengthBytes: number,
-    pageBytes: number,
-    into: Uint32Array,
-  ): number;
-  /**
-   * Verifies pages, and then writes the header of a ReadResponse (chunk_header.ts) over the bytes
-   * before the data. @returns the header's length, or `~n` when the n-th page is damaged
-   */
-  frameChunkInMemory(chunk: PagedChunk): number;
-  /**
    * Checks journal records in `memory`; {@link RECORD_HEADER_BYTES} shows their format.
    * @param offsetsInto receives the offset of each valid record, relative to `offsetBytes`. The
    * scan stops when it is full
@@ -47,17 +33,6 @@ export interface Kernels {
     offsetsInto?: Uint32Array,
   ): RecordScan;
 }
-
-/** Whole pages in kernel memory, and the part of them that a reader wants. */
-export type PagedChunk = {
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-  readonly pageBytes: number;
-  /** The stored checksums of these pages. */
-  readonly crcs: Uint32Array;
-  readonly dataOffset: number;
-  readonly dataBytes: number;
-};
 
 /**
  * The format of a journal record for the scan, little-endian:
@@ -85,8 +60,3 @@ export type RecordScan = {
  * match. `full`: `offsetsInto` has no more room.
  */
 export type RecordScanEnd = "complete" | "torn" | "damaged" | "full";
-
-/** Number of pages for `lengthBytes`, which is the necessary size of `into`. */
-export function pageCountOf(lengthBytes: number, pageBytes: number): number {
-  return Math.ceil(lengthBytes / pageBytes);
-}

@@ -10,8 +10,7 @@ import type { Kernels } from "./kernels.ts";
 import { openWasmKernels } from "./wasm_kernels.ts";
 
 /**
- * @param arenaBytes memory for callers; `arenaBytesOf(slotCount)` of `slot_pool.ts` computes it for
- * slots
+ * @param arenaBytes memory for callers
  * @throws RockpoolError RESOURCE_EXHAUSTED when there is not enough memory
  */
 export function openKernels(options: {

@@ -10,7 +10,7 @@
  */
 import { invariant } from "../common/invariant.ts";
 import { CheckedKernels, noMemory, type RawKernels } from "./checked_kernels.ts";
-import type { Kernels, PagedChunk, RecordScan, RecordScanEnd } from "./kernels.ts";
+import type { Kernels, RecordScan, RecordScanEnd } from "./kernels.ts";
 
 /** The memory layout of asm/crc32c.ts. */
 const SCAN = 0x0c800;
@@ -27,8 +27,6 @@ const SCAN_ENDS: readonly RecordScanEnd[] = ["complete", "torn", "damaged", "ful
 type Exports = {
   init(): void;
   crc32c(from: number, length: number, seed: number): number;
-  pageCrcs(from: number, length: number, pageBytes: number): number;
-  frameChunk(from: number, length: number, pageBytes: number, data: number, bytes: number): number;
   scanRecords(from: number, length: number, countMax: number): number;
 };
 
@@ -65,24 +63,6 @@ class WasmKernels implements RawKernels {
 
   crcInMemory(offsetBytes: number, lengthBytes: number, seed: number): number {
     return this.#exports.crc32c(offsetBytes, lengthBytes, seed) >>> 0;
-  }
-
-  pageCrcs(offsetBytes: number, lengthBytes: number, pageBytes: number, into: Uint32Array): number {
-    const end = offsetBytes + lengthBytes;
-    const callBytes = pageBytes * RESULTS_MAX;
-    let count = 0;
-    for (let at = offsetBytes; at < end; at += callBytes) {
-      const length = Math.min(callBytes, end - at);
-      const made = this.#exports.pageCrcs(at, length, Math.min(pageBytes, length));
-      for (let page = 0; page < made; page++) into[count++] = this.#results[page] as number;
-    }
-    return count;
-  }
-
-  frameChunk(chunk: PagedChunk): number {
-    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
-    this.#results.set(crcs);
-    return this.#exports.frameChunk(offsetBytes, lengthBytes, pageBytes, dataOffset, dataBytes);
   }
 
   scanRecords(
@@ -131,8 +111,6 @@ function allocate(arenaBytes: number): WebAssembly.Memory {
   try {
     return new WebAssembly.Memory({ initial: pages, maximum: pages });
   } catch (cause) {
-    const remedy =
-      "Lower the count of I/O slots (2 GiB is the most), or give the process more memory";
-    throw noMemory(arenaBytes, remedy, cause);
+    throw noMemory(arenaBytes, cause);
   }
 }

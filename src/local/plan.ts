@@ -139,7 +139,6 @@ function nodeProperties(node: LocalNode, shape: ClusterShape, dir: string): [str
       ["alluxio.worker.web.port", String(node.webPort)],
       ["alluxio.worker.tieredstore.level0.alias", "MEM"],
       ["alluxio.worker.tieredstore.level0.dirs.path", `\${alluxio.work.dir}/cache`],
-      ["rockpool.worker.reader.processes", "0"], // the cores are shared with masters and clients
       ["alluxio.worker.ramdisk.size", shape.workerQuota],
     ];
   return [

@@ -11,9 +11,8 @@ import { performance } from "node:perf_hooks";
 import { DecodeError } from "../common/bytes.ts";
 import { type ErrorReason, RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
-import type { Relays } from "../h2/listener.ts";
+import type { DataThread } from "../data_plane/data_thread.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
-import type { MessageMemory } from "./message_assembler.ts";
 import { cancelledBy } from "./message_stream.ts";
 import type { CallContext, Caller, Presence } from "./service.ts";
 
@@ -40,12 +39,10 @@ export type RpcServerOptions = {
   readonly messageBytesMax: number;
   /** HTTP/2 window for data from clients; default: 64 KiB per round trip. */
   readonly windowBytes?: number;
-  /** Memory for large requests in streams. Only Rockpool's own engine uses it. */
-  readonly requestMemory?: MessageMemory;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
-  /** Only Rockpool's own engine uses them. */
-  readonly relays?: Relays | undefined;
+  /** Serve the connections. Only Rockpool's own engine uses them. Default: none. */
+  readonly threads?: readonly DataThread[];
   /** Pings that detect clients which have vanished. */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
   readonly onEvent?: (event: RpcServerEvent) => void;

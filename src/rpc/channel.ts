@@ -12,8 +12,11 @@
 
 import { randomUUID } from "node:crypto";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { invariant } from "../common/invariant.ts";
 import { LOGIN_STALE_MS } from "../common/limits.ts";
-import { connectHttp2, type Http2Client } from "../h2/client.ts";
+import type { DataThread } from "../data_plane/data_thread.ts";
+import { Payload } from "../data_plane/payload.ts";
+import type { ClientOptions } from "../h2/client.ts";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
@@ -21,6 +24,8 @@ import {
 } from "../proto/gen/sasl_server.ts";
 import { callTracer } from "./call_trace.ts";
 import { ClientCall, type ClientCallOptions, requestFields } from "./client_call.ts";
+import type { ClientConnection } from "./client_connection.ts";
+import { openConnection } from "./client_connection.ts";
 import { asBuffer, MessagePull, MessagePush } from "./message_stream.ts";
 import { type MethodShape, VIA } from "./service.ts";
 
@@ -55,6 +60,8 @@ export type ChannelOptions = {
   readonly windowBytes?: number;
   /** Maximum size of a message from the server; default: 100 MiB. */
   readonly messageBytesMax?: number;
+  /** Has the connection. Default: the calling thread. */
+  readonly thread?: DataThread | null | undefined;
 };
 
 export type CallOptions = {
@@ -76,12 +83,16 @@ export type BidiCall<QInit, S> = {
   end(): void;
   /** Throws the call's error. Leaving the loop early cancels the call. */
   readonly responses: AsyncIterableIterator<S>;
+  /** Also drops the responses that have not been read. */
   cancel(): void;
+  isOver(): boolean;
 };
 
 export interface RpcChannel {
   /** "host:port". */
   readonly address: string;
+  /** Two-way calls that run, or wait for the connection. */
+  readonly callCount: number;
   unary<Q, S, QInit, SInit>(
     shape: MethodShape<Q, S, QInit, SInit>,
     request: NoInfer<QInit>,
@@ -115,7 +126,7 @@ const PASSWORD = "noPassword";
 
 /** A connection, and the login under which its calls are made. */
 type Way = {
-  readonly client: Http2Client;
+  readonly client: ClientConnection;
   /** Null for calls without a login. */
   readonly channelId: string | null;
   /** The encoded fields of requests, by path. */
@@ -138,6 +149,7 @@ const LOGIN_IDLE_MS_MAX = 0.9 * LOGIN_STALE_MS;
 
 class Http2Channel implements RpcChannel {
   readonly address: string;
+  callCount = 0;
   readonly #options: ChannelOptions;
   /** Null when a new connection is needed. */
   #connection: Promise<Way> | null = null;
@@ -188,7 +200,7 @@ class Http2Channel implements RpcChannel {
         onMessages: () => {},
         onEnd: (failure) => {
           if (failure !== null) reject(failure);
-          else resolve(call.read() ?? Buffer.alloc(0));
+          else resolve(encodedMessageOf(call) ?? Buffer.alloc(0));
         },
       });
       call.write(bytes);
@@ -225,11 +237,7 @@ class Http2Channel implements RpcChannel {
       onMessages: () => messages.ready(),
       onEnd: (failure) => messages.finish(failure),
     });
-    const messages = new MessagePull(
-      call,
-      (raw) => shape.response.decode(raw),
-      () => call.cancel(cancelled()),
-    );
+    const messages = new MessagePull(call, shape.response, () => call.cancel(cancelled()));
     call.write(bytes);
     call.finishRequest();
     return messages;
@@ -239,10 +247,25 @@ class Http2Channel implements RpcChannel {
     shape: MethodShape<Q, S, QInit, SInit>,
     options: CallOptions = {},
   ): Promise<BidiCall<QInit, S>> {
-    const way = await this.#ready(options);
+    this.callCount++;
+    try {
+      return this.#beginBidi(shape, await this.#ready(options), options);
+    } catch (error) {
+      this.callCount--;
+      throw error;
+    }
+  }
+
+  #beginBidi<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    way: Way,
+    options: CallOptions,
+  ): BidiCall<QInit, S> {
     const call = this.#begin(shape.path, way, options, {
+      chunkTag: shape.response.chunks?.tag,
       onMessages: () => responses.ready(),
       onEnd: (failure) => {
+        this.callCount--;
         responses.finish(failure);
         this.#ended ??= new RockpoolError("CANCELLED", `${this.address} ended the call`);
         out.fail(failure ?? this.#ended);
@@ -251,22 +274,24 @@ class Http2Channel implements RpcChannel {
     // Errors are made only when they are needed: that takes longer than all else here.
     const cancel = () => {
       if (!call.isOver) call.cancel(cancelled());
+      else if (shape.response.chunks !== undefined) call.discard();
     };
-    const out = new MessagePush(call, (message: QInit) => shape.request.encode(message));
-    const responses = new MessagePull(call, (raw) => shape.response.decode(raw), cancel);
+    const out = new MessagePush<QInit>(call, shape.request);
+    const responses = new MessagePull(call, shape.response, cancel);
     return {
       send: (message) => out.send(message),
       drained: () => out.drained(),
       end: () => call.finishRequest(),
       responses,
       cancel,
+      isOver: () => call.isOver,
     };
   }
 
   async ping(): Promise<void> {
     const { client } = await this.#ready({ isAuthenticated: false });
     await client.roundTrip();
-    if (!client.connection.mayOpen) throw unreachableServer(this.address, "it does not answer");
+    if (!client.mayOpen) throw unreachableServer(this.address, "it does not answer");
   }
 
   disconnect(): void {
@@ -290,12 +315,12 @@ class Http2Channel implements RpcChannel {
     path: string,
     way: Way,
     { signal, deadlineMs }: CallOptions,
-    handlers: Pick<ClientCallOptions, "onMessages" | "onEnd">,
+    handlers: Pick<ClientCallOptions, "onMessages" | "onEnd" | "chunkTag">,
   ): ClientCall {
     // The caller may have waited for the connection.
     this.#throwIfClosed();
     throwIfAborted(signal);
-    const { connection } = way.client;
+    const connection = way.client;
     if (!connection.mayOpen)
       throw new RockpoolError("UNAVAILABLE", `${this.address} takes no more calls at this moment`);
     let fields = way.fields.get(path);
@@ -314,6 +339,7 @@ class Http2Channel implements RpcChannel {
       deadlineMs,
       // A login outlasts the work that has begun it.
       tracer: path === LOGIN_PATH ? undefined : callTracer.getStore(),
+      chunkTag: handlers.chunkTag,
       onMessages: handlers.onMessages,
       onEnd: (failure) => {
         signal?.removeEventListener("abort", cancel);
@@ -369,7 +395,7 @@ class Http2Channel implements RpcChannel {
   #connect(): Promise<Way> {
     if (this.#connection !== null) return this.#connection;
     const { host, port, auth, connectTimeoutMs, keepalive, windowBytes } = this.#options;
-    const connection = connectHttp2({
+    const wanted: ClientOptions = {
       ...{ host, port, tls: auth.tls, keepalive, windowBytes },
       timeoutMs: connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
       onLeaving: () => {
@@ -377,7 +403,8 @@ class Http2Channel implements RpcChannel {
         this.#connection = null;
         this.#login = null;
       },
-    }).then(
+    };
+    const connection: Promise<Way> = openConnection(wanted, this.#options.thread ?? null).then(
       (client): Way => ({ client, channelId: null, fields: new Map() }),
       (error) => {
         if (this.#connection === connection) this.#connection = null;
@@ -398,7 +425,7 @@ class Http2Channel implements RpcChannel {
   }
 
   /** Sends the user's name, and keeps the stream open, because the login ends with it. */
-  #handshake(client: Http2Client): Promise<Login> {
+  #handshake(client: ClientConnection): Promise<Login> {
     const { auth } = this.#options;
     const user = auth.kind === "simple" ? auth.user : "";
     const actingFor = auth.kind === "simple" ? (auth.impersonate ?? "") : "";
@@ -417,7 +444,7 @@ class Http2Channel implements RpcChannel {
         {
           onMessages: () => {
             clearTimeout(timer);
-            const answer = stream.read();
+            const answer = encodedMessageOf(stream);
             if (answer === null) return;
             if (shape.response.decode(answer).messageType !== SaslMessageType.SUCCESS) return end();
             this.#lastChannelId = channelId;
@@ -447,6 +474,12 @@ class Http2Channel implements RpcChannel {
       );
     });
   }
+}
+
+function encodedMessageOf(call: ClientCall): Buffer | null {
+  const message = call.read();
+  invariant(!(message instanceof Payload), "only a stream of chunks gets chunks");
+  return message;
 }
 
 function cancelled(): RockpoolError {

@@ -5,6 +5,7 @@ import type { RockpoolError } from "../common/errors.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import { converse, Recorder } from "../h2/wire_fixture.ts";
 import { ClientCall, percentDecode, requestFields } from "./client_call.ts";
+import { GrpcStream } from "./grpc_stream.ts";
 import { percentEncode } from "./h2_call.ts";
 
 const FIELDS = requestFields({
@@ -22,7 +23,7 @@ function begun() {
   converse(client, server);
   const ends: (RockpoolError | null)[] = [];
   const call = new ClientCall({
-    connection: client.connection,
+    connection: { open: (handler, limits) => new GrpcStream(client.connection, handler, limits) },
     fields: FIELDS,
     address: "x:1",
     messageBytesMax: 100,

@@ -4,28 +4,39 @@
  * @module
  */
 
-import { RockpoolError, STATUS_CODES, type StatusName, statusName } from "../common/errors.ts";
+import {
+  hasReason,
+  RockpoolError,
+  STATUS_CODES,
+  type StatusName,
+  statusName,
+} from "../common/errors.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
-import type { Http2Connection } from "../h2/connection.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import { Payload } from "../data_plane/payload.ts";
 import { fieldOf } from "../h2/fields.ts";
 import { ErrorCode } from "../h2/frame.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import type { Field } from "../h2/static_table.ts";
-import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
+import type { ChunkTag } from "../kernels/block_kernel.ts";
 import { type CallTracer, storeWaitOf, TRACE_HEADER } from "./call_trace.ts";
+import type { Incoming, Outgoing } from "./chunks.ts";
+import type { ClientConnection } from "./client_connection.ts";
 import { REASON, reasonFromWire } from "./error_reason.ts";
+import type { CallHandler, CallStream } from "./grpc_stream.ts";
 import { Inbox } from "./inbox.ts";
-import { prefixOf } from "./message_assembler.ts";
 import type { MessageSink, MessageSource } from "./message_stream.ts";
 import { REMEDY } from "./service.ts";
 
 export type ClientCallOptions = {
-  readonly connection: Http2Connection;
+  readonly connection: Pick<ClientConnection, "open">;
   /** The request's fields, made by `requestFields`. */
   readonly fields: Buffer;
   /** "host:port" of the server, for errors. */
   readonly address: string;
   readonly messageBytesMax: number;
+  /** Set if the server sends chunks. */
+  readonly chunkTag?: ChunkTag | undefined;
   readonly deadlineMs?: number | undefined;
   readonly tracer?: CallTracer | undefined;
   /** A message has come, or several. */
@@ -82,15 +93,15 @@ function timeoutField(deadlineMs: number): Buffer {
 
 const TRACE_FIELD = encodeFields([TRACE_HEADER]);
 
-function takeNote(tracer: CallTracer, message: Buffer): boolean {
-  const ms = storeWaitOf(message);
+function takeNote(tracer: CallTracer, message: Incoming): boolean {
+  const ms = message instanceof Payload ? null : storeWaitOf(message);
   if (ms !== null) tracer.noteStoreWait(ms);
   return ms !== null;
 }
 
-export class ClientCall implements StreamHandler, MessageSource, MessageSink {
+export class ClientCall implements CallHandler, MessageSource, MessageSink {
   readonly #options: ClientCallOptions;
-  readonly #stream: Http2Stream;
+  readonly #stream: CallStream;
   readonly #inbox: Inbox;
   readonly #deadline: NodeJS.Timeout | null = null;
   readonly #endSpan: (() => void) | undefined;
@@ -101,18 +112,13 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
 
   /** Sends the request's fields. The connection must allow a new stream. */
   constructor(options: ClientCallOptions) {
-    const { connection, deadlineMs, messageBytesMax, tracer } = options;
+    const { connection, deadlineMs, messageBytesMax, chunkTag, tracer } = options;
     const fields = tracer ? Buffer.concat([options.fields, TRACE_FIELD]) : options.fields;
     this.#endSpan = tracer?.begin("call");
     this.#options = options;
-    const stream = connection.open(this);
+    const stream = connection.open(this, { messageBytesMax, chunkTag });
     this.#stream = stream;
-    this.#inbox = new Inbox({
-      messageBytesMax,
-      memory: null,
-      credit: (bytes) => stream.credit(bytes),
-      intercept: tracer && ((message) => takeNote(tracer, message)),
-    });
+    this.#inbox = new Inbox((bytes) => stream.consumed(bytes));
     if (deadlineMs === undefined) stream.sendFields(fields, false);
     else {
       stream.sendFields(Buffer.concat([fields, timeoutField(deadlineMs)]), false);
@@ -122,30 +128,35 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
     }
   }
 
-  // Events from the server (StreamHandler).
+  // Events from the server (CallHandler).
 
   fields(fields: readonly Field[]): void {
     this.#last = fields;
   }
 
-  data(bytes: Buffer): void {
-    try {
-      this.#inbox.add(bytes);
-    } catch (error) {
-      if (!(error instanceof RockpoolError)) throw error;
-      this.cancel(error);
-      return;
+  message(message: Incoming): void {
+    const { tracer, onMessages } = this.#options;
+    if (tracer !== undefined && takeNote(tracer, message)) this.#inbox.drop(message);
+    else {
+      this.#inbox.add(message);
+      onMessages();
     }
-    if (!this.#inbox.isEmpty) this.#options.onMessages();
   }
 
-  end(): void {
-    this.#finish(this.#failure());
+  /** The messages before a damaged one are still read. */
+  malformed(error: RockpoolError): void {
+    if (hasReason(error, "CHECKSUM_MISMATCH")) dataPlane().noteMismatch(this.#options.address);
+    this.#stream.reset();
+    this.#finish(error);
+  }
+
+  end(isWhole: boolean): void {
+    this.#finish(this.#failure(isWhole));
     // The server does not read the rest of the request. Its own reset mostly follows at once.
     if (!this.#isHalfClosed) queueMicrotask(() => this.#stream.reset());
   }
 
-  #failure(): RockpoolError | null {
+  #failure(isWhole: boolean): RockpoolError | null {
     const { address } = this.#options;
     const status = fieldOf(this.#last, "grpc-status");
     if (status === undefined) {
@@ -164,16 +175,13 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
       const reason = reasonFromWire(fieldOf(this.#last, REASON) ?? null, name, details);
       return new RockpoolError(name, details, remedy, { reason });
     }
-    if (this.#inbox.isBetween) return null;
+    if (isWhole) return null;
     return new RockpoolError("INTERNAL", `${address} cut off a message`);
   }
 
-  sent(): void {} // the callbacks of `write` tell more
-
-  cut(errorCode: number): void {
+  cut(errorCode: number, isLost: boolean): void {
     if (this.#isOver) return;
-    const { address, connection } = this.#options;
-    const isLost = connection.isFailed;
+    const { address } = this.#options;
     const status = isLost ? "UNAVAILABLE" : (RESET[errorCode] ?? "UNAVAILABLE");
     this.#finish(
       new RockpoolError(
@@ -196,7 +204,7 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
   // Methods for the caller.
 
   /** The next message that has come; null when none waits. */
-  read(): Buffer | null {
+  read(): Incoming | null {
     return this.#inbox.read();
   }
 
@@ -209,25 +217,28 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
     return !this.#isOver && !this.#isHalfClosed && this.#stream.isOpen;
   }
 
-  /** The bytes must not be changed before `onTaken`. */
-  write(message: Buffer, onTaken: () => void = () => {}): void {
-    this.#stream.sendData(prefixOf(message.length));
-    if (message.length > 0) this.#stream.sendData(message, false, onTaken);
-    else onTaken();
+  /** Encoded bytes must not be changed before `onTaken`. */
+  write(message: Outgoing, onTaken: () => void = () => {}): void {
+    this.#stream.send(message, onTaken);
   }
 
   /** Half-closes the call: no more messages follow. */
   finishRequest(): void {
     if (!this.writable) return;
     this.#isHalfClosed = true;
-    this.#stream.sendData(new Uint8Array(0), true);
+    this.#stream.halfClose();
   }
 
   /** Resets the stream at once, so that the server never takes the request for complete. */
   cancel(failure: RockpoolError): void {
     if (this.#isOver) return;
-    this.#stream.reset(ErrorCode.cancel);
+    this.#stream.reset();
     this.#inbox.close();
     this.#finish(failure);
+  }
+
+  /** Drops the messages that nobody will read. */
+  discard(): void {
+    this.#inbox.close();
   }
 }

@@ -8,10 +8,12 @@
 
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import { performance } from "node:perf_hooks";
+import type { Readable, Writable } from "node:stream";
 import * as grpc from "@grpc/grpc-js";
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { RoundTrips } from "../common/round_trips.ts";
+import { Payload } from "../data_plane/payload.ts";
 import { guard, standingOf } from "../tls/door.ts";
 import {
   type CallRules,
@@ -22,8 +24,12 @@ import {
   type TransportCall,
   within,
 } from "./call_runner.ts";
+import type { Incoming } from "./chunks.ts";
+import { flattened, openChunk } from "./chunks.ts";
 import { NO_REASON, REASON } from "./error_reason.ts";
+import type { MessageSink } from "./message_stream.ts";
 import { asBuffer, cancelledBy, isAbort, MessagePull, MessagePush } from "./message_stream.ts";
+import type { MethodShape } from "./service.ts";
 import {
   type BidiHandler,
   type Method,
@@ -35,6 +41,7 @@ import {
   type UnaryHandler,
 } from "./service.ts";
 
+type Codecs = Pick<MethodShape<unknown, unknown>, "request" | "response">;
 type RawCall = grpc.ServerUnaryCall<Buffer, Buffer> | grpc.ServerDuplexStream<Buffer, Buffer>;
 /** How long connections may take to end after the last call. */
 const GOODBYE_MS = 500;
@@ -171,8 +178,9 @@ export class GrpcServer implements RpcServer {
     const { path, request, response } = method.shape;
     // A cast, because tables drop the types of messages. `unary`, `serverStream` and `bidi` make
     // sure that shape and handler agree.
-    const decode = request.decode as (bytes: Uint8Array) => unknown;
-    const encode = response.encode as (message: unknown) => Uint8Array;
+    const codecs = { request, response } as Codecs;
+    const { decode } = codecs.request;
+    const { encode } = codecs.response;
     if (method.kind === "unary") {
       const handle = method.handle as unknown as UnaryHandler<unknown, unknown>;
       const handler: grpc.handleUnaryCall<Buffer, Buffer> = (call, callback) => {
@@ -191,7 +199,7 @@ export class GrpcServer implements RpcServer {
     if (method.kind === "serverStream") {
       const handle = method.handle as unknown as ServerStreamHandler<unknown, unknown>;
       const handler: grpc.handleServerStreamingCall<Buffer, Buffer> = (call) => {
-        const out = new MessagePush(call, encode);
+        const out = new MessagePush(sinkOf(call), codecs.response);
         call.on("cancelled", () => out.fail(cancelledBy(call.getPeer())));
         void this.#runner
           .run(path, rules, transportCall(call), (context) =>
@@ -202,26 +210,20 @@ export class GrpcServer implements RpcServer {
       return handler;
     }
     const handle = method.handle as unknown as BidiHandler<unknown, unknown>;
-    return this.#bidiHandler(path, rules, { decode, encode, handle });
+    return this.#bidiHandler(path, rules, codecs, handle);
   }
 
   #bidiHandler(
     path: string,
     rules: CallRules,
-    method: {
-      readonly decode: (bytes: Uint8Array) => unknown;
-      readonly encode: (message: unknown) => Uint8Array;
-      readonly handle: BidiHandler<unknown, unknown>;
-    },
+    { request, response }: Codecs,
+    handle: BidiHandler<unknown, unknown>,
   ): grpc.handleBidiStreamingCall<Buffer, Buffer> {
     return (call) => {
-      const decodeUnlessAbort = (bytes: Uint8Array) => {
-        if (!isAbort(bytes)) return method.decode(bytes);
-        call.emit("cancelled", "abort");
-        throw cancelledBy(call.getPeer());
-      };
-      const out = new MessagePush(call, method.encode);
-      const requests = MessagePull.of(call, decodeUnlessAbort);
+      const out = new MessagePush(sinkOf(call), response);
+      const requests = new MessagePull({ read: () => readRequest(call, request) }, request);
+      readOneAhead(call);
+      call.on("readable", () => requests.ready());
       call.on("end", () => {
         // At first a reset looks like a half-close. A writer would then commit data that its client
         // gave up.
@@ -242,7 +244,7 @@ export class GrpcServer implements RpcServer {
           path,
           rules,
           transportCall(call),
-          (context) => method.handle(requests, out, context),
+          (context) => handle(requests, out, context),
           rules.isAuthenticated,
         )
         .then((status) => {
@@ -251,6 +253,32 @@ export class GrpcServer implements RpcServer {
         });
     };
   }
+}
+
+function sinkOf(call: Writable): MessageSink {
+  return {
+    get writable() {
+      return call.writable;
+    },
+    write: (message, onTaken) => call.write(flattened(message), onTaken),
+  };
+}
+
+/** There is no public way to set this. Without it, 16 messages are read ahead. */
+function readOneAhead(call: Readable): void {
+  const state = (call as { _readableState?: { highWaterMark: number } })._readableState;
+  if (state !== undefined) state.highWaterMark = 1;
+}
+
+function readRequest(
+  call: grpc.ServerDuplexStream<Buffer, Buffer>,
+  { chunks }: Codecs["request"],
+): Incoming | null {
+  const bytes: Buffer | null = call.read();
+  if (bytes === null) return null;
+  if (!isAbort(bytes)) return (chunks && openChunk(Payload.of(bytes), chunks.tag)) ?? bytes;
+  call.emit("cancelled", "abort");
+  throw cancelledBy(call.getPeer());
 }
 
 function withTrailers({ code, details, remedy, reason }: Status): grpc.StatusObject {

@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { after, test } from "node:test";
 import fc from "fast-check";
 import { isRockpoolError } from "../common/errors.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import { Payload } from "../data_plane/payload.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { openChannel } from "./channel.ts";
 import { parseTimeout, percentEncode } from "./h2_call.ts";
 import { H2Server } from "./h2_server.ts";
-import { MessageAssembler, MessageMemory, prefixOf } from "./message_assembler.ts";
+import { MessageAssembler, prefixOf } from "./message_assembler.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 
@@ -42,8 +45,8 @@ test("MessageAssembler gives the same messages, however their bytes are split", 
     fc.property(messages, fc.array(fc.nat(600)), (sent, cuts) => {
       const bytes = Buffer.concat(sent.flatMap((each) => [prefixOf(each.length), each]));
       const received: string[] = [];
-      const assembler = new MessageAssembler(50, new MessageMemory(), (each) =>
-        received.push(each.toString("hex")),
+      const assembler = new MessageAssembler(50, null, (each) =>
+        received.push((each as Buffer).toString("hex")),
       );
       const ends = [...cuts.filter((cut) => cut < bytes.length), bytes.length].sort(
         (a, b) => a - b,
@@ -58,28 +61,26 @@ test("MessageAssembler gives the same messages, however their bytes are split", 
   );
 });
 
-test("large messages of any length use the same memory again, once they are given back", () => {
-  const memory = new MessageMemory();
+test("long messages are assembled in buffers of the pool, and a cut one is released", () => {
+  const { pool } = dataPlane();
+  const { freeBytes } = pool;
   const received: Buffer[] = [];
-  const assembler = new MessageAssembler(2_000_000, memory, (each) => received.push(each));
-  const send = (lengthBytes: number, value: number) => {
-    const bytes = Buffer.concat([prefixOf(lengthBytes), Buffer.alloc(lengthBytes, value)]);
-    for (let at = 0; at < bytes.length; at += 65_536)
-      assembler.add(bytes.subarray(at, at + 65_536));
-    const message = received.pop() ?? Buffer.alloc(0);
-    assert.ok(message.equals(Buffer.alloc(lengthBytes, value)), `${lengthBytes} B`);
-    return message;
-  };
-  const first = send(1_048_584, 1);
-  const second = send(1_048_584, 2);
-  assert.notEqual(first.buffer, second.buffer);
-  memory.give(first);
-  assert.equal(send(70_000, 3).buffer, first.buffer);
-  for (const other of [send(1_500_000, 4), send(1000, 5)]) memory.give(other);
-  assert.equal(memory.freeCount, 0);
-  assembler.add(Buffer.concat([prefixOf(100_000), Buffer.alloc(99_999)]));
+  const assembler = new MessageAssembler(2_000_000, pool, (message) => {
+    assert.ok(message instanceof Payload && message.isShared);
+    received.push(Buffer.from(message.bytes));
+  });
+  const message = randomBytes(1_048_584);
+  const bytes = Buffer.concat([
+    prefixOf(message.length),
+    message,
+    prefixOf(message.length),
+    message,
+  ]);
+  for (let at = 0; at < 1.5 * message.length; at += 65_536)
+    assembler.add(bytes.subarray(at, at + 65_536));
+  assert.deepEqual(received, [message]);
   assembler.close();
-  assert.equal(memory.freeCount, 1, "also the memory of a message that is cut off");
+  assert.equal(pool.freeBytes, freeBytes);
 });
 
 async function serve(): Promise<{ server: H2Server; port: number; signals: AbortSignal[] }> {

@@ -10,13 +10,14 @@ import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import type { Origin } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
-import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import type { Standing } from "../tls/door.ts";
 import type { Status, TransportCall } from "./call_runner.ts";
 import { encodeStoreWait, TRACE_HEADER } from "./call_trace.ts";
+import type { Incoming, Outgoing } from "./chunks.ts";
 import { NO_REASON, REASON } from "./error_reason.ts";
+import type { CallHandler, CallStream } from "./grpc_stream.ts";
 import { Inbox } from "./inbox.ts";
-import { type MessageMemory, prefixOf } from "./message_assembler.ts";
+import type { Decoder, Encoder } from "./message_stream.ts";
 import {
   cancelledBy,
   isAbort,
@@ -30,8 +31,8 @@ const HEADERS = [
   { name: ":status", value: "200" },
   { name: "content-type", value: "application/grpc" },
 ];
-export const HEADERS_BLOCK = encodeFields(HEADERS);
-export const OK_BLOCK = encodeFields([{ name: "grpc-status", value: "0" }]);
+const HEADERS_BLOCK = encodeFields(HEADERS);
+const OK_BLOCK = encodeFields([{ name: "grpc-status", value: "0" }]);
 const EMPTY_OK_BLOCK = Buffer.concat([HEADERS_BLOCK, OK_BLOCK]);
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -66,22 +67,16 @@ export function percentEncode(text: string): string {
 
 export type H2CallOptions = {
   readonly origin: Origin;
-  readonly messageBytesMax: number;
-  /**
-   * Memory for large requests, which is reused when the handler asks for the next one. Null: it may
-   * keep them.
-   */
-  readonly memory: MessageMemory | null;
-  readonly decode: (request: Uint8Array) => unknown;
-  readonly encode: (response: unknown) => Uint8Array;
+  readonly request: Decoder<unknown>;
+  readonly response: Encoder<unknown>;
 };
 
-export class H2Call implements StreamHandler, TransportCall, MessageSink {
+export class H2Call implements CallHandler, TransportCall, MessageSink {
   readonly requests: MessagePull<unknown>;
   readonly out: MessagePush<unknown>;
   readonly channelId: string | undefined;
   readonly standing: Standing;
-  readonly #stream: Http2Stream;
+  readonly #stream: CallStream;
   readonly #origin: Origin;
   readonly #inbox: Inbox;
   readonly #fields: readonly Field[];
@@ -90,22 +85,20 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   #isLate = false;
   #deadline: NodeJS.Timeout | null = null;
 
-  constructor(stream: Http2Stream, fields: readonly Field[], options: H2CallOptions) {
+  constructor(
+    open: (handler: CallHandler) => CallStream,
+    fields: readonly Field[],
+    options: H2CallOptions,
+  ) {
+    const stream = open(this);
     this.#stream = stream;
     this.#fields = fields;
     this.#origin = options.origin;
     this.standing = options.origin.standing;
     this.channelId = fieldOf(fields, "channel-id");
-    this.#inbox = new Inbox({
-      messageBytesMax: options.messageBytesMax,
-      memory: options.memory,
-      credit: (bytes) => stream.credit(bytes),
-      onMessage: (message) => {
-        if (isAbort(message)) this.#cancel();
-      },
-    });
-    this.requests = new MessagePull(this.#inbox, options.decode);
-    this.out = new MessagePush(this, options.encode);
+    this.#inbox = new Inbox((bytes) => stream.consumed(bytes));
+    this.requests = new MessagePull(this.#inbox, options.request);
+    this.out = new MessagePush(this, options.response);
     const timeout = fieldOf(fields, "grpc-timeout");
     if (timeout !== undefined) this.#limit(parseTimeout(timeout));
   }
@@ -149,24 +142,21 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
 
   fields(): void {} // a client's trailers, which gRPC does not use
 
-  data(bytes: Buffer): void {
-    try {
-      this.#inbox.add(bytes);
-    } catch (error) {
-      if (!(error instanceof RockpoolError)) throw error;
-      this.requests.finish(error);
-    }
-    if (!this.#inbox.isEmpty) this.requests.ready();
+  message(message: Incoming): void {
+    if (isAbort(message)) this.#cancel();
+    this.#inbox.add(message);
+    this.requests.ready();
   }
 
-  end(): void {
-    const isWhole = this.#inbox.isBetween;
+  malformed(error: RockpoolError): void {
+    this.requests.finish(error);
+  }
+
+  end(isWhole: boolean): void {
     this.requests.finish(
       isWhole ? null : new RockpoolError("INVALID_ARGUMENT", "A message is cut off"),
     );
   }
-
-  sent(): void {} // `out` counts whole messages
 
   cut(): void {
     this.#cancel();
@@ -184,14 +174,12 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   }
 
   /** Sends a response, for `out`. */
-  write(message: Buffer, onTaken: () => void): void {
+  write(message: Outgoing, onTaken: () => void): void {
     if (!this.#hasAnswered) {
       this.#hasAnswered = true;
       this.#stream.sendFields(HEADERS_BLOCK, false);
     }
-    this.#stream.sendData(prefixOf(message.length));
-    if (message.length > 0) this.#stream.sendData(message, false, onTaken);
-    else onTaken();
+    this.#stream.send(message, onTaken);
   }
 
   /** Ends the call after its handler, even if it is cancelled. @param status null for OK */

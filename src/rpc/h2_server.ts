@@ -4,12 +4,13 @@
  */
 import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { fieldOf } from "../h2/fields.ts";
-import { encodeFields } from "../h2/hpack.ts";
 import { Http2Listener } from "../h2/listener.ts";
+import { LONG_FRAME_BYTES } from "../h2/output.ts";
 import { WINDOW_BYTES_DEFAULT } from "../h2/settings.ts";
 import type { Origin, SocketOptions } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
+import type { ChunkTag } from "../kernels/block_kernel.ts";
 import {
   type CallRules,
   CallRunner,
@@ -17,8 +18,13 @@ import {
   type RpcServerOptions,
   within,
 } from "./call_runner.ts";
+import type { CallHandler } from "./grpc_stream.ts";
+import { GrpcStream } from "./grpc_stream.ts";
+import type { H2CallOptions } from "./h2_call.ts";
 import { H2Call } from "./h2_call.ts";
-import { MessageMemory } from "./message_assembler.ts";
+import { isGrpc, plainAnswer } from "./plain_answer.ts";
+import type { OnCall } from "./server_threads.ts";
+import { ServerThreads } from "./server_threads.ts";
 import type {
   BidiHandler,
   CallContext,
@@ -28,14 +34,13 @@ import type {
   ServiceTable,
   UnaryHandler,
 } from "./service.ts";
+import { ENCODED } from "./service.ts";
 
 /**
  * Maximum number of streams per connection. Each login occupies one as long as its client lives,
  * and hundreds of logins may share a connection.
  */
 const STREAMS_MAX = 4096;
-/** Netty never sends DATA frames above 64 KiB, even if it may. */
-const FRAME_BYTES_MAX = 128 * 1024;
 const FIELDS_BYTES_MAX = 16 * 1024;
 const CONNECTION_WINDOW_BYTES_MIN = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES_MAX = 32 * 1024 * 1024;
@@ -46,27 +51,17 @@ const IDLE_MS = 10 * 60_000;
 /** How long connections may take to end after the last call. */
 const GOODBYE_MS = 500;
 
-type Served = CallRules & {
-  readonly method: Method;
-  readonly decode: (bytes: Uint8Array) => unknown;
-  readonly encode: (message: unknown) => Uint8Array;
-};
+type Codecs = Pick<H2CallOptions, "request" | "response">;
+type Served = CallRules & Codecs & { readonly method: Method };
 
 /** For calls of unknown methods, which are refused before a message is read. */
-const NO_CODEC: Pick<Served, "decode" | "encode"> = {
-  decode: (bytes) => bytes,
-  encode: () => new Uint8Array(0),
-};
+const NO_CODECS = { request: ENCODED, response: ENCODED } as Codecs;
 
 /** Awaited so that the frames behind the headers, mostly the whole request, are received. */
 const REST_OF_READ = Promise.resolve();
 
-const PLAIN = [{ name: "content-type", value: "text/plain" }];
-const PLAIN_OK = encodeFields([{ name: ":status", value: "200" }, ...PLAIN]);
-const PLAIN_REFUSAL = encodeFields([{ name: ":status", value: "415" }, ...PLAIN]);
-
 /** The windows, sizes and timeouts of a server's connections. */
-export function serverLimits(
+function serverLimits(
   options: Pick<RpcServerOptions, "windowBytes" | "keepalive">,
 ): Pick<SocketOptions, "connection" | "patience"> {
   const windowBytes = Math.max(options.windowBytes ?? 0, WINDOW_BYTES_DEFAULT);
@@ -79,7 +74,7 @@ export function serverLimits(
       ),
       maxConcurrentStreams: STREAMS_MAX,
       initialWindowSize: windowBytes,
-      maxFrameSize: FRAME_BYTES_MAX,
+      maxFrameSize: LONG_FRAME_BYTES,
       maxHeaderListSize: FIELDS_BYTES_MAX,
     },
     patience: {
@@ -95,23 +90,24 @@ export class H2Server implements RpcServer {
   readonly #options: RpcServerOptions;
   readonly #runner: CallRunner;
   readonly #listener: Http2Listener;
-  readonly #memory: MessageMemory;
   readonly #served = new Map<string, Served>();
   /** Functions that end the long-lived streams (logins). */
   readonly #attendants = new Set<() => void>();
+  #threads: ServerThreads | null = null;
   #closing: Promise<void> | null = null;
 
   constructor(options: RpcServerOptions) {
     this.#options = options;
     this.#runner = new CallRunner(options);
-    this.#memory = options.requestMemory ?? new MessageMemory();
+    const onRequest: SocketOptions["onRequest"] = (...request) => this.#onRequest(...request);
     this.#listener = new Http2Listener({
-      ...serverLimits(options),
-      relays: options.relays,
-      watchMs: WATCH_MS,
-      tls: options.tls,
-      onRequest: (...request) => this.#onRequest(...request),
+      ...this.#connectionOptions,
+      onConnection: () => ({ onRequest }),
     });
+  }
+
+  get #connectionOptions() {
+    return { ...serverLimits(this.#options), watchMs: WATCH_MS, tls: this.#options.tls };
   }
 
   addService(table: ServiceTable): void {
@@ -124,19 +120,31 @@ export class H2Server implements RpcServer {
         isForMembers: table.isForMembers === true,
         // A cast, because tables drop the types of messages. `unary`, `serverStream` and `bidi`
         // make sure that shape and handler agree.
-        decode: request.decode as (bytes: Uint8Array) => unknown,
-        encode: response.encode as (message: unknown) => Uint8Array,
+        ...({ request, response } as Codecs),
       });
     }
   }
 
   async listen(host: string, port: number): Promise<number> {
+    await this.#startThreads();
     try {
       return await this.#listener.listen(host, port);
     } catch (error) {
       const address = `${host.includes(":") ? `[${host}]` : host}:${port}`;
       throw error instanceof Error ? cannotListen(address, error) : error;
     }
+  }
+
+  async #startThreads(): Promise<void> {
+    const { threads = [], messageBytesMax } = this.#options;
+    if (threads.length === 0) return;
+    const chunkTags = new Map<string, ChunkTag>();
+    for (const [path, { request }] of this.#served)
+      if (request.chunks !== undefined) chunkTags.set(path, request.chunks.tag);
+    const options = { ...this.#connectionOptions, messageBytesMax, chunkTags };
+    const started = await ServerThreads.open(threads, options, this.#onCall);
+    this.#listener.handOver = (accepted) => started.take(accepted);
+    this.#threads = started;
   }
 
   /** Listens on a Unix socket. */
@@ -152,36 +160,40 @@ export class H2Server implements RpcServer {
   }
 
   async #shutDown(graceMs: number): Promise<void> {
-    const closed = this.#listener.drain();
+    const closed = Promise.all([this.#listener.drain(), this.#threads?.drain()]).then(() => {});
     await this.#runner.idle(graceMs);
     for (const end of [...this.#attendants]) end();
     await within(Math.min(graceMs, GOODBYE_MS), closed);
     this.#listener.destroy();
+    this.#threads?.destroy();
     await within(GOODBYE_MS, closed);
   }
 
-  #onRequest(stream: Http2Stream, fields: readonly Field[], origin: Origin): StreamHandler {
-    const contentType = fieldOf(fields, "content-type");
-    if (contentType?.startsWith("application/grpc") !== true) return plainAnswer(stream, fields);
+  #onRequest(stream: Http2Stream, fields: readonly Field[], origin: Origin): StreamHandler | null {
+    if (!isGrpc(fields)) return plainAnswer(stream, fields);
+    const { messageBytesMax } = this.#options;
+    const chunkTag = this.#served.get(fieldOf(fields, ":path") ?? "")?.request.chunks?.tag;
+    let opened: GrpcStream | null = null;
+    const open = (handler: CallHandler) => {
+      opened = new GrpcStream(stream, handler, { messageBytesMax, chunkTag });
+      return opened;
+    };
+    this.#onCall(open, fields, origin);
+    return opened;
+  }
+
+  readonly #onCall: OnCall = (open, fields, origin) => {
     const path = fieldOf(fields, ":path") ?? "";
     const served = this.#served.get(path);
-    const { messageBytesMax } = this.#options;
-    const { decode, encode } = served ?? NO_CODEC;
-    const call = new H2Call(stream, fields, {
-      origin,
-      messageBytesMax,
-      memory: served?.method.kind === "bidi" ? this.#memory : null,
-      decode,
-      encode,
-    });
+    const { request, response } = served ?? NO_CODECS;
+    const call = new H2Call(open, fields, { origin, request, response });
     if (served === undefined || fieldOf(fields, ":method") !== "POST")
       call.finish({
         code: STATUS_CODES.UNIMPLEMENTED,
         details: `The server does not implement the method ${path.slice(0, 200)}`,
       });
     else this.#serve(call, served);
-    return call;
-  }
+  };
 
   #serve(call: H2Call, served: Served): void {
     const { method, isAuthenticated } = served;
@@ -212,18 +224,4 @@ export class H2Server implements RpcServer {
       call.finish(status);
     });
   }
-}
-
-/** Answers requests that are not gRPC: from browsers, and from tests of HTTP/2. */
-function plainAnswer(stream: Http2Stream, fields: readonly Field[]): StreamHandler {
-  return {
-    fields: () => {},
-    data: (bytes) => stream.credit(bytes.length),
-    end: () => {
-      stream.sendFields(fieldOf(fields, ":path") === "/" ? PLAIN_OK : PLAIN_REFUSAL, false);
-      stream.sendData(Buffer.from("This port speaks gRPC.\n"), true);
-    },
-    sent: () => {},
-    cut: () => stream.reset(),
-  };
 }

@@ -5,6 +5,11 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
+import type { BufferPool } from "../data_plane/buffer_pool.ts";
+import type { Payload } from "../data_plane/payload.ts";
+import { CHUNK_MESSAGE_BYTES_MAX } from "../kernels/block_kernel.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
+import type { Incoming } from "./chunks.ts";
 
 export const PREFIX_BYTES = 5;
 /** Initial buffer for a large message. It grows as data arrives. */
@@ -17,63 +22,27 @@ export function prefixOf(lengthBytes: number): Buffer {
   return prefix;
 }
 
-/** Length of reused memory: a message with a chunk of 1 MiB fits. */
-export const REUSED_BYTES = 1024 * 1024 + 64;
-const REUSED_BYTES_MIN = 64 * 1024;
-const FREE_MAX = 16;
-
-/**
- * Memory of large messages, for reuse. New memory for each chunk of a block costs more than copying
- * the chunk, by page faults and by the garbage collections that it causes.
- */
-export class MessageMemory {
-  /** By its start in `#fixedBuffer`. */
-  readonly #fixed: ReadonlyMap<number, Buffer>;
-  readonly #fixedBuffer: ArrayBufferLike | null;
-  readonly #freeFixed: Buffer[];
-  readonly #free: Buffer[] = [];
-
-  /** @param fixed buffers of REUSED_BYTES or more in one ArrayBuffer, which are used first */
-  constructor(fixed: readonly Buffer[] = []) {
-    this.#fixed = new Map(fixed.map((each) => [each.byteOffset, each]));
-    this.#fixedBuffer = fixed[0]?.buffer ?? null;
-    this.#freeFixed = [...fixed];
-  }
-
-  get freeCount(): number {
-    return this.#freeFixed.length + this.#free.length;
-  }
-
-  /** Memory for a message of this length; null when its length is not one that is reused. */
-  take(lengthBytes: number): Buffer | null {
-    if (lengthBytes < REUSED_BYTES_MIN || lengthBytes > REUSED_BYTES) return null;
-    return this.#freeFixed.pop() ?? this.#free.pop() ?? Buffer.allocUnsafeSlow(REUSED_BYTES);
-  }
-
-  /** Takes a message back that nobody uses any more. Other memory than from `take` is ignored. */
-  give({ buffer, byteOffset }: Buffer): void {
-    const fixed = buffer === this.#fixedBuffer ? this.#fixed.get(byteOffset) : undefined;
-    if (fixed !== undefined) this.#freeFixed.push(fixed);
-    else if (buffer.byteLength === REUSED_BYTES && this.#free.length < FREE_MAX)
-      this.#free.push(Buffer.from(buffer));
-  }
-}
-
 /** Assembles messages from pieces of any length. */
 export class MessageAssembler {
   readonly #bytesMax: number;
-  readonly #memory: MessageMemory | null;
-  readonly #deliver: (message: Buffer) => void;
+  readonly #pool: BufferPool | null;
+  readonly #deliver: (message: Incoming) => void;
   #prefixBytes = 0;
   /** The incomplete message; null between two messages. */
   #message: Buffer | null = null;
+  /** Its buffer, if that is of the pool. */
+  #pooled: Payload | null = null;
   #lengthBytes = 0;
   #receivedBytes = 0;
+  #isClosed = false;
 
-  /** @param memory for large messages, to which the caller gives them back; null: new memory */
-  constructor(bytesMax: number, memory: MessageMemory | null, deliver: (message: Buffer) => void) {
+  /**
+   * @param pool for messages that may be chunks; null: all messages are on the heap
+   * @param deliver borrows a payload
+   */
+  constructor(bytesMax: number, pool: BufferPool | null, deliver: (message: Incoming) => void) {
     this.#bytesMax = bytesMax;
-    this.#memory = memory;
+    this.#pool = pool;
     this.#deliver = deliver;
   }
 
@@ -82,10 +51,16 @@ export class MessageAssembler {
     return this.#message === null && this.#prefixBytes === 0;
   }
 
-  /** Gives back the memory of an incomplete message. Nothing may be added after that. */
+  /** The missing part of a message in the pool. Bytes that `add` finds there are not copied. */
+  get target(): Buffer | null {
+    return this.#pooled?.bytes.subarray(this.#receivedBytes) ?? null;
+  }
+
+  /** Drops an incomplete message, and all further bytes. */
   close(): void {
-    if (this.#message !== null) this.#memory?.give(this.#message);
-    this.#message = null;
+    this.#pooled?.release();
+    this.#pooled = null;
+    this.#isClosed = true;
   }
 
   /**
@@ -94,18 +69,12 @@ export class MessageAssembler {
    */
   add(bytes: Buffer): void {
     let at = 0;
-    while (at < bytes.length) {
+    while (at < bytes.length && !this.#isClosed) {
       if (this.#message === null) {
         at = this.#readPrefix(bytes, at);
         if (this.#prefixBytes < PREFIX_BYTES) return;
         this.#prefixBytes = 0;
-        const end = at + this.#lengthBytes;
-        if (end > bytes.length) this.#begin();
-        else {
-          this.#deliver(Buffer.from(bytes.subarray(at, end)));
-          at = end;
-        }
-        continue;
+        this.#begin();
       }
       at += this.#append(bytes, at);
     }
@@ -129,9 +98,10 @@ export class MessageAssembler {
   }
 
   #begin(): void {
+    const mayBeChunk = this.#lengthBytes <= CHUNK_MESSAGE_BYTES_MAX;
+    this.#pooled = (mayBeChunk && this.#pool?.allocate(this.#lengthBytes)) || null;
     this.#message =
-      this.#memory?.take(this.#lengthBytes) ??
-      Buffer.allocUnsafeSlow(Math.min(this.#lengthBytes, FIRST_BYTES_MAX));
+      this.#pooled?.bytes ?? Buffer.allocUnsafe(Math.min(this.#lengthBytes, FIRST_BYTES_MAX));
     this.#receivedBytes = 0;
   }
 
@@ -147,12 +117,23 @@ export class MessageAssembler {
       message = grown;
       this.#message = grown;
     }
-    bytes.copy(message, this.#receivedBytes, at, at + count);
+    const isInPlace =
+      bytes.buffer === message.buffer &&
+      bytes.byteOffset + at === message.byteOffset + this.#receivedBytes;
+    if (!isInPlace) copyBytes(bytes.subarray(at, at + count), message, this.#receivedBytes);
     this.#receivedBytes = wanted;
-    if (wanted === this.#lengthBytes) {
-      this.#message = null;
-      this.#deliver(message.length === wanted ? message : message.subarray(0, wanted));
-    }
+    if (wanted === this.#lengthBytes) this.#finish(message);
     return count;
+  }
+
+  #finish(message: Buffer): void {
+    const pooled = this.#pooled;
+    this.#message = null;
+    this.#pooled = null;
+    try {
+      this.#deliver(pooled ?? message);
+    } finally {
+      pooled?.release();
+    }
   }
 }

@@ -6,10 +6,11 @@
  * and the waiting output is limited in bytes.
  * @module
  */
-import type { Readable } from "node:stream";
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
-import type { Outbound } from "./service.ts";
+import { Payload } from "../data_plane/payload.ts";
+import type { Incoming, Outgoing } from "./chunks.ts";
+import type { Outbound, StreamCodec } from "./service.ts";
 
 /** Two chunks of the size that clients request: one is being sent while the next one is made. */
 const PENDING_BYTES_MAX = 2 * 1024 * 1024;
@@ -24,8 +25,8 @@ const PENDING_BYTES_LOW = 1.5 * 1024 * 1024;
  * that abandoned data would look complete. Where an end means a commit, this is not enough: see
  * write_messages.ts.
  */
-export function isAbort(bytes: Uint8Array): boolean {
-  return bytes.length === 1 && bytes[0] === 0;
+export function isAbort(message: Incoming): boolean {
+  return message.length === 1 && !(message instanceof Payload) && message[0] === 0;
 }
 
 /** The same bytes as a Buffer, as grpc-js requires. */
@@ -38,23 +39,26 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 /** Received messages of a call; a Readable of grpc-js is one. */
 export interface MessageSource {
   /** The next waiting message; null when there is none now. */
-  read(): Buffer | null;
+  read(): Incoming | null;
 }
 
-/** Takes the messages to send; a Writable of grpc-js is one. */
+/** Takes the messages to send. */
 export interface MessageSink {
   /** False when the call has ended. */
   readonly writable: boolean;
-  /** @param onTaken called when the message's bytes are no longer needed, or with an error */
-  write(message: Buffer, onTaken: (error?: Error | null) => void): unknown;
+  /** @param onTaken called when the message no longer waits */
+  write(message: Outgoing, onTaken: () => void): unknown;
 }
+
+export type Decoder<T> = Pick<StreamCodec<T, never>, "decode" | "chunks">;
+export type Encoder<S> = Pick<StreamCodec<unknown, S>, "encode" | "chunks">;
 
 const notOneMessage = () => new RockpoolError("INVALID_ARGUMENT", "The call takes one message");
 
 /** Iterates over the messages of a call. Only one consumer, with one `next` at a time. */
 export class MessagePull<T> implements AsyncIterableIterator<T> {
   readonly #source: MessageSource;
-  readonly #decode: (bytes: Uint8Array) => T;
+  readonly #codec: Decoder<T>;
   readonly #onReturn: () => void;
   /** How the stream ended: null for success. Messages read ahead are still delivered before it. */
   #outcome: RockpoolError | null | undefined;
@@ -63,25 +67,16 @@ export class MessagePull<T> implements AsyncIterableIterator<T> {
   #wake: (() => void) | null = null;
   #isWaiting = false;
 
-  constructor(source: MessageSource, decode: (bytes: Uint8Array) => T, onReturn = () => {}) {
+  constructor(source: MessageSource, codec: Decoder<T>, onReturn = () => {}) {
     this.#source = source;
-    this.#decode = decode;
+    this.#codec = codec;
     this.#onReturn = onReturn;
   }
 
-  /** Iterates over the messages of a stream of grpc-js, which must be told of its end. */
-  static of<T>(
-    readable: Readable,
-    decode: (bytes: Uint8Array) => T,
-    onReturn?: () => void,
-  ): MessagePull<T> {
-    const messages = new MessagePull(readable, decode, onReturn);
-    // There is no public way to set this. Without it, 16 messages are read ahead, which only costs
-    // memory.
-    const state = (readable as { _readableState?: { highWaterMark: number } })._readableState;
-    if (state !== undefined) state.highWaterMark = 1;
-    readable.on("readable", () => messages.ready());
-    return messages;
+  #decode(message: Incoming): T {
+    if (!(message instanceof Payload)) return this.#codec.decode(message);
+    invariant(this.#codec.chunks !== undefined, "only a stream of chunks gets chunks");
+    return this.#codec.chunks.wrap(message);
   }
 
   /** To be called when the source has a message. */
@@ -110,7 +105,7 @@ export class MessagePull<T> implements AsyncIterableIterator<T> {
     this.#isWaiting = true;
     try {
       for (;;) {
-        const bytes: Buffer | null = this.#isCut ? null : this.#source.read();
+        const bytes = this.#isCut ? null : this.#source.read();
         if (bytes !== null) return { value: this.#decode(bytes), done: false };
         if (this.#outcome === null) return { value: undefined, done: true };
         if (this.#outcome !== undefined) throw this.#outcome;
@@ -154,29 +149,24 @@ export class MessagePull<T> implements AsyncIterableIterator<T> {
 /** Sends messages, and tells when the sender must wait. */
 export class MessagePush<S> implements Outbound<S> {
   readonly #sink: MessageSink;
-  readonly #encode: (message: S) => Uint8Array;
+  readonly #codec: Encoder<S>;
   #pendingBytes = 0;
   #failure: RockpoolError | null = null;
   #onEmpty: (() => void) | null = null;
   #waiters: { readonly resolve: () => void; readonly reject: (error: RockpoolError) => void }[] =
     [];
 
-  constructor(sink: MessageSink, encode: (message: S) => Uint8Array) {
+  constructor(sink: MessageSink, codec: Encoder<S>) {
     this.#sink = sink;
-    this.#encode = encode;
+    this.#codec = codec;
   }
 
-  send(message: S, onTaken?: () => void): boolean {
-    if (this.#failure !== null || !this.#sink.writable) {
-      onTaken?.();
-      return false;
-    }
-    const bytes = asBuffer(this.#encode(message));
-    this.#pendingBytes += bytes.length;
-    this.#sink.write(bytes, (error) => {
-      this.#sent(bytes.length);
-      if (error === null || error === undefined) onTaken?.();
-    });
+  send(message: S): boolean {
+    if (this.#failure !== null || !this.#sink.writable) return false;
+    const encoded = this.#codec.chunks?.frame(message) ?? this.#codec.encode(message);
+    const { length } = encoded;
+    this.#pendingBytes += length;
+    this.#sink.write(encoded, () => this.#sent(length));
     return this.#pendingBytes < PENDING_BYTES_MAX;
   }
 

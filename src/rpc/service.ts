@@ -6,6 +6,9 @@
  * that without a change in the handlers.
  * @module
  */
+import type { Payload } from "../data_plane/payload.ts";
+import type { ChunkTag } from "../kernels/block_kernel.ts";
+import type { FramedChunk } from "./chunks.ts";
 
 /** Encodes and decodes one gRPC message, without its prefix of 5 bytes. */
 export interface MessageCodec<T, Init = T> {
@@ -13,6 +16,17 @@ export interface MessageCodec<T, Init = T> {
   encode(value: Init): Uint8Array;
   /** Byte fields may be views on `bytes`. @throws DecodeError */
   decode(bytes: Uint8Array): T;
+}
+
+/** The codec of a stream whose messages may be chunks (chunks.ts). */
+export interface StreamCodec<T, Init = T> extends MessageCodec<T, Init> {
+  readonly chunks?: {
+    readonly tag: ChunkTag;
+    /** @returns null for a message that `encode` takes */
+    frame(value: Init): FramedChunk | null;
+    /** The message takes over the reference. */
+    wrap(data: Payload): T;
+  };
 }
 
 /** For a message that is already encoded: made once, sent many times. */
@@ -30,8 +44,8 @@ export type MethodShape<Q, S, QInit = Q, SInit = S> = {
   readonly path: string;
   readonly requestStream: boolean;
   readonly responseStream: boolean;
-  readonly request: MessageCodec<Q, QInit>;
-  readonly response: MessageCodec<S, SInit>;
+  readonly request: StreamCodec<Q, QInit>;
+  readonly response: StreamCodec<S, SInit>;
   /** The server holds its answer back, so a slow call is no sign of a failure. */
   readonly isLongPoll?: boolean;
 };
@@ -91,12 +105,8 @@ export type CallContext = {
 
 /** The sending side of a stream. */
 export interface Outbound<S> {
-  /**
-   * Sends a message. @returns false when the buffer is full: await `drained()` before the next one
-   * @param onTaken called when the transport no longer needs the message's bytes. If the call ends
-   * earlier, our own HTTP/2 engine calls it then, and grpc-js never does
-   */
-  send(message: S, onTaken?: () => void): boolean;
+  /** @returns false when the buffer is full: await `drained()` before the next message */
+  send(message: S): boolean;
   /** Resolves when there is room again. Rejects with CANCELLED when the peer is gone. */
   drained(): Promise<void>;
 }
@@ -112,8 +122,7 @@ export type ServerStreamHandler<Q, S> = (
 ) => Promise<void>;
 /**
  * `requests` ends when the client half-closes, and throws CANCELLED when it cancels. If a handler
- * returns earlier, the stream ends with OK, and later requests are dropped. The memory of a
- * request's byte fields may be reused as soon as the handler asks for the next request.
+ * returns earlier, the stream ends with OK, and later requests are dropped.
  */
 export type BidiHandler<Q, S> = (
   requests: AsyncIterable<Q>,

@@ -13,6 +13,9 @@
  *     last    commit_length and is_with_file, then the half-close
  * @module
  */
+
+import type { Payload } from "../data_plane/payload.ts";
+import { CHUNK_TAG } from "../kernels/block_kernel.ts";
 import {
   BlockWorker,
   WriteRequest,
@@ -21,48 +24,17 @@ import {
   type WriteResponseInit,
 } from "../proto/gen/block_worker.ts";
 import { WriteRequestExtra, type WriteRequestExtraInit } from "../proto/gen/rockpool_internal.ts";
-import type { MethodShape } from "./service.ts";
+import { FramedChunk, unframed } from "./chunks.ts";
+import type { MethodShape, StreamCodec } from "./service.ts";
 
-export type WriteMessage = WriteRequest & WriteRequestExtra;
+/** The receiver releases the payload of a chunk. */
+export type WriteMessage = Omit<WriteRequest, "chunk"> &
+  WriteRequestExtra & { readonly payload: Payload | undefined };
+/** A payload is sent with its checksums, if it has them. */
 export type WriteMessageInit = WriteRequestInit &
-  WriteRequestExtraInit & {
-    /** A whole message that {@link putChunkHead} has completed, instead of all else. */
-    readonly encoded?: Uint8Array;
-  };
-
-/** Room for the head of a chunk of up to 2 MiB. */
-export const CHUNK_HEAD_BYTES = 8;
-
-/**
- * Completes a message whose bytes are there already, from CHUNK_HEAD_BYTES on:
- * 12 <length> 0A <length of the bytes> <bytes>.
- * @returns where the message begins
- */
-export function putChunkHead(memory: Uint8Array, lengthBytes: number): number {
-  const inner = varintBytes(lengthBytes);
-  const head = [0x12, ...varintBytes(1 + inner.length + lengthBytes), 0x0a, ...inner];
-  const start = CHUNK_HEAD_BYTES - head.length;
-  memory.set(head, start);
-  return start;
-}
-
-function encodeChunk(bytes: Uint8Array): Uint8Array {
-  const memory = Buffer.allocUnsafeSlow(CHUNK_HEAD_BYTES + bytes.length);
-  memory.set(bytes, CHUNK_HEAD_BYTES);
-  return memory.subarray(putChunkHead(memory, bytes.length));
-}
-
-function varintBytes(value: number): number[] {
-  const bytes: number[] = [];
-  let rest = value;
-  for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80);
-  bytes.push(rest);
-  return bytes;
-}
+  WriteRequestExtraInit & { readonly payload?: Payload };
 
 function encode(message: WriteMessageInit): Uint8Array {
-  if (message.encoded !== undefined) return message.encoded;
-  if (message.chunk?.data !== undefined) return encodeChunk(message.chunk.data);
   // Both parts are fields of one message, so they are joined.
   return Buffer.concat([WriteRequest.encode(message), WriteRequestExtra.encode(message)]);
 }
@@ -76,15 +48,18 @@ const NO_EXTRA: WriteRequestExtra = {
 
 function decode(bytes: Uint8Array): WriteMessage {
   const { command, chunk } = WriteRequest.decode(bytes);
-  // There are many chunks, and they have no other fields.
-  const { isCommitExplicit, commitLength, isRepeat, isWithFile } =
-    chunk === undefined ? WriteRequestExtra.decode(bytes) : NO_EXTRA;
-  return { command, chunk, isCommitExplicit, commitLength, isRepeat, isWithFile };
+  return { command, payload: chunk && unframed(chunk), ...WriteRequestExtra.decode(bytes) };
 }
+
+const chunks: StreamCodec<WriteMessage, WriteMessageInit>["chunks"] & object = {
+  tag: CHUNK_TAG.write,
+  frame: ({ payload }) => (payload ? FramedChunk.of(CHUNK_TAG.write, payload, payload.crcs) : null),
+  wrap: (payload) => ({ command: undefined, payload, ...NO_EXTRA }),
+};
 
 export const writeBlockShape: MethodShape<
   WriteMessage,
   WriteResponse,
   WriteMessageInit,
   WriteResponseInit
-> = { ...BlockWorker.methods.WriteBlock, request: { encode, decode } };
+> = { ...BlockWorker.methods.WriteBlock, request: { encode, decode, chunks } };

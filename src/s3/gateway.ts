@@ -7,13 +7,14 @@
  */
 import { randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { TLSSocket } from "node:tls";
 import { quiet } from "../client/context.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import { serveOnThreads } from "../data_plane/http_threads.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { Connections } from "../web/connections.ts";
 import { onHangUp } from "../world/hang_up.ts";
@@ -137,7 +138,7 @@ export class S3Gateway {
   readonly #options: S3GatewayOptions;
   readonly #server: Server;
   readonly #connections: Connections;
-  readonly #door: Door | null;
+  #door: Pick<Door, "close"> | null = null;
   readonly #serving = new Set<Promise<void>>();
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
@@ -174,13 +175,16 @@ export class S3Gateway {
       if (socket.writable) socket.end("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
       else socket.destroy();
     });
-    const { tls } = options;
-    this.#door = tls === undefined ? null : guard(this.#server, { tls, protocols: ["http/1.1"] });
   }
 
   /** @returns the port. @throws RockpoolError UNAVAILABLE when it is taken */
-  listen(): Promise<number> {
-    const { bindHost, port } = this.#options;
+  async listen(): Promise<number> {
+    const { bindHost, port, tls } = this.#options;
+    const { threads } = dataPlane();
+    const protocols = ["http/1.1"];
+    if (threads.length > 0)
+      this.#door = await serveOnThreads(this.#server, threads, { tls, protocols });
+    else if (tls !== undefined) this.#door = guard(this.#server, { tls, protocols });
     return new Promise((resolve, reject) => {
       this.#server.once("error", (error) =>
         reject(
@@ -363,7 +367,7 @@ export class S3Gateway {
     const form = await readForm(contentType, source).finally(() => clearTimeout(timer));
     return authenticateForm(sent, form, {
       rules: this.#rules(),
-      scheme: socket instanceof TLSSocket ? "https" : "http",
+      scheme: standingOf(socket) === "plain" ? "http" : "https",
       hashLarge: this.#options.hashLarge,
     });
   }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
+import { Payload } from "../data_plane/payload.ts";
 import { NO_ATTRIBUTES } from "./attributes.ts";
 import type { S3Call } from "./call.ts";
 import { getObject } from "./read_object.ts";
@@ -74,10 +75,10 @@ test("a read of an object that is replaced again and again pauses, and ends with
 function callOf(query: readonly (readonly [string, string])[]) {
   const state = { isOpen: false };
   const file = {
-    async *chunks() {
+    async *payloads() {
       state.isOpen = true;
       try {
-        for (;;) yield Buffer.alloc(10);
+        for (;;) yield Payload.of(Buffer.alloc(10));
       } finally {
         state.isOpen = false;
       }

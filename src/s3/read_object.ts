@@ -6,6 +6,7 @@ import { pause } from "../client/context.ts";
 import { backoffMs } from "../common/backoff.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { CONTENT_HEADERS, DEFAULT_TYPE } from "../common/object_headers.ts";
+import { bytesOfEach } from "../data_plane/payload.ts";
 import type { PartRun } from "./attributes.ts";
 import {
   checkHeaderValue,
@@ -201,7 +202,7 @@ async function bodyOf({ smallObjects, signal }: S3Call, object: StoredObject, ra
   const small =
     (await smallObjects.read(file, signal)) ?? (isOfDataset ? await file.readWhole() : null);
   if (small !== null) return small.subarray(range.startBytes, range.startBytes + range.lengthBytes);
-  return begun(file.chunks({ ...range, reusesMemory: true, signal }));
+  return begun(bytesOfEach(file.payloads({ ...range, signal })));
 }
 
 export const getObject: Handler = (call) => read(call, false);

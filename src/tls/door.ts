@@ -50,6 +50,11 @@ export function standingOf(socket: Duplex): Standing {
   return (socket as Marked)[STANDING] ?? "plain";
 }
 
+export function withStanding<S extends Duplex>(socket: S, standing: Standing): S {
+  (socket as Marked)[STANDING] = standing;
+  return socket;
+}
+
 /** The explanation for programs that speak without TLS to a port that requires it. */
 export const PLAIN_REFUSAL =
   "This port takes encrypted connections only: set alluxio.network.tls.enabled=true, or use https://";
@@ -115,8 +120,7 @@ export class Door {
 
   #take(socket: Socket, standing: Standing): void {
     this.#waiting.delete(remoteOf(socket));
-    (socket as Marked)[STANDING] = standing;
-    this.#options.take(socket);
+    this.#options.take(withStanding(socket, standing));
   }
 
   /** Takes new certificates into use. @returns false while there is none */

@@ -9,7 +9,7 @@ import { type DialTarget, dialSocket } from "../world/dialer.ts";
 
 const DIAL_TIMEOUT_MS = 5000;
 
-function targetOf({ host, port }: ClientRequestArgs): DialTarget {
+export function targetOf({ host, port }: ClientRequestArgs): DialTarget {
   return { host: host ?? "localhost", port: Number(port), timeoutMs: DIAL_TIMEOUT_MS };
 }
 

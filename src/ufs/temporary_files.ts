@@ -54,7 +54,7 @@ const KEY = /^[0-9a-f]{12}$/;
 const TEMPORARY_NAME = /^\.rockpool\.tmp\.[0-9a-f]{12}\./;
 const PATHS_FILE = "paths";
 /** The longest path of Linux, with the byte 0 at its end. */
-const SLOT_BYTES = 4096;
+const CHUNK_BYTES = 4096;
 
 /** A note of an earlier process. */
 type Leftover = {
@@ -118,9 +118,9 @@ export class TemporaryFiles implements TemporaryNotes {
       const flags = constants.O_RDWR | constants.O_CREAT;
       this.#paths = await open(join(this.#folder, PATHS_FILE), flags, 0o600);
       const slots = await this.#paths.readFile();
-      this.#slotCount = Math.ceil(slots.length / SLOT_BYTES);
+      this.#slotCount = Math.ceil(slots.length / CHUNK_BYTES);
       return Array.from({ length: this.#slotCount }, (_, slot) => {
-        const bytes = slots.subarray(slot * SLOT_BYTES, (slot + 1) * SLOT_BYTES);
+        const bytes = slots.subarray(slot * CHUNK_BYTES, (slot + 1) * CHUNK_BYTES);
         const path = bytes.subarray(0, Math.max(0, bytes.indexOf(0))).toString();
         const isOwn = path.startsWith("/") && TEMPORARY_NAME.test(basename(path));
         return { path: isOwn ? path : null, forget: () => void this.#freeSlots.push(slot) };
@@ -156,10 +156,10 @@ export class TemporaryFiles implements TemporaryNotes {
 
   async note(key: string, path: string): Promise<void> {
     const text = Buffer.from(`${path}\0`);
-    if (this.#paths === null || text.length > SLOT_BYTES) return;
+    if (this.#paths === null || text.length > CHUNK_BYTES) return;
     const slot = this.#freeSlots.pop() ?? this.#slotCount++;
     this.#slots.set(key, slot);
-    await this.#paths.write(text, 0, text.length, slot * SLOT_BYTES).catch(onlySystem);
+    await this.#paths.write(text, 0, text.length, slot * CHUNK_BYTES).catch(onlySystem);
   }
 
   forget(key: string): void {

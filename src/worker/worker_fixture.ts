@@ -9,9 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { RockpoolError } from "../common/errors.ts";
-import { SLOT_BYTES } from "../common/limits.ts";
-import { openKernels } from "../kernels/load.ts";
-import { arenaBytesOf } from "../kernels/slot_pool.ts";
+import { CHUNK_BYTES } from "../common/limits.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import type { BlockHeartbeatPRequest } from "../proto/gen/block_master.ts";
 import { BlockMasterClientService, BlockMasterWorkerService } from "../proto/gen/block_master.ts";
 import type { CommandInit, WorkerNetAddress } from "../proto/gen/common.ts";
@@ -37,9 +36,8 @@ import { LocalUnderFileSystem } from "../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../ufs/ufs_uri.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
-import type { ReaderEvent } from "./readers/reader_pool.ts";
 import type { WorkerOptions, WorkerProcess } from "./worker_process.ts";
-import { createWorker, REQUEST_SLOTS } from "./worker_process.ts";
+import { createWorker } from "./worker_process.ts";
 
 function sasl(): SaslAuthentication {
   return new SaslAuthentication({
@@ -109,7 +107,7 @@ export class FakeMaster {
     const authentication = sasl();
     const server = new GrpcServer({
       authenticator: authentication,
-      messageBytesMax: 100 * SLOT_BYTES,
+      messageBytesMax: 100 * CHUNK_BYTES,
       onEvent: (event) => {
         if (event.kind === "handlerFailed") throw event.error;
       },
@@ -295,9 +293,8 @@ export class FakeMaster {
   }
 }
 
-export const SLOT_COUNT = 4;
 const FETCH = {
-  memoryBytes: 256 * SLOT_BYTES,
+  memoryBytes: 256 * CHUNK_BYTES,
   concurrency: 48,
   fillsBlocks: false,
   isRelayed: true,
@@ -306,6 +303,8 @@ const FETCH = {
 };
 
 export type Fixture = {
+  /** Buffers of the process that were taken since the fixture began, and are not released. */
+  heldBytes(): number;
   readonly folder: string;
   readonly ufsFolder: string;
   readonly blocksFolder: string;
@@ -313,7 +312,7 @@ export type Fixture = {
   readonly ssdFolder: string;
   readonly masters: readonly FakeMaster[];
   readonly master: FakeMaster;
-  readonly events: (WorkerEvent | RpcServerEvent | ReaderEvent)[];
+  readonly events: (WorkerEvent | RpcServerEvent)[];
   worker: WorkerProcess;
   channel: RpcChannel;
   port: number;
@@ -351,7 +350,6 @@ export async function withWorker(
     readonly heartbeatIntervalMs?: number;
     /** Finds the masters, instead of a fixed list. */
     readonly follow?: NonNullable<WorkerOptions["follow"]>;
-    readonly readers?: WorkerOptions["readers"];
     readonly tls?: WorkerOptions["tls"];
     readonly ufs?: MountedUfs;
     readonly fetch?: Partial<WorkerOptions["fetch"]>;
@@ -367,22 +365,18 @@ export async function withWorker(
   const [master] = masters;
   if (master === undefined) throw new RangeError("A fixture has a master");
   const events: Fixture["events"] = [];
+  const { freeBytes } = dataPlane().pool;
   const opened: { readonly worker: WorkerProcess; readonly channel: RpcChannel }[] = [];
   const launch = async (name: string) => {
     const worker = createWorker(
       {
         ...optionsFor(join(folder, name), masters, settings),
-        readers: settings.readers,
         tls: settings.tls,
         fetch: { ...FETCH, ...settings.fetch },
         heartbeatIntervalMs: settings.heartbeatIntervalMs ?? 10,
         ...(settings.follow === undefined ? {} : { masters: [], follow: settings.follow }),
       },
       {
-        kernels: openKernels({
-          flavour: "wasm",
-          arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS),
-        }),
         world: nodeWorld(),
         ufs: settings.ufs ?? ((uri) => new LocalUnderFileSystem(pathWithinStore(uri))),
         onEvent: (event) => events.push(event),
@@ -406,6 +400,7 @@ export async function withWorker(
     masters,
     master,
     events,
+    heldBytes: () => freeBytes - dataPlane().pool.freeBytes,
     ...(await launch("worker")),
     async startWorker() {
       Object.assign(fixture, await launch("worker"));
@@ -421,6 +416,7 @@ export async function withWorker(
     for (const each of masters) await each.stop();
     await rm(folder, { recursive: true, force: true });
   }
+  await until(() => fixture.heldBytes() <= 0);
 }
 
 function optionsFor(
@@ -428,7 +424,7 @@ function optionsFor(
   masters: readonly FakeMaster[],
   settings: { readonly quotaBytes?: number; readonly hasSsd?: boolean },
 ): Omit<WorkerOptions, "fetch"> {
-  const { quotaBytes = 64 * SLOT_BYTES, hasSsd = false } = settings;
+  const { quotaBytes = 64 * CHUNK_BYTES, hasSsd = false } = settings;
   const tier = (alias: string, name: string) => ({
     alias,
     directories: [{ path: join(folder, name), quotaBytes, mediumType: alias }],
@@ -456,7 +452,7 @@ function optionsFor(
     blockHeartbeatTimeoutMs: 3_600_000,
     pinIntervalMs: 10,
     rpcServer: process.env["ROCKPOOL_RPC_SERVER"] === "grpc-js" ? "grpc-js" : "h2",
-    windowBytes: 4 * SLOT_BYTES,
+    windowBytes: 4 * CHUNK_BYTES,
     buildVersion: "2.9.4",
     buildRevision: "test",
     vcpuCount: 2,

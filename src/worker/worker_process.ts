@@ -10,18 +10,15 @@
 import { RockpoolError } from "../common/errors.ts";
 import { type BlockId, isPartialId } from "../common/ids.ts";
 import { invariant } from "../common/invariant.ts";
-import { CHUNK_BYTES_MAX, SLOT_BYTES } from "../common/limits.ts";
+import { CHUNK_BYTES, CHUNK_BYTES_MAX } from "../common/limits.ts";
 import type { ReportEntry } from "../conf/report.ts";
-import { CrcJoiner } from "../kernels/crc_combine.ts";
-import type { Kernels } from "../kernels/kernels.ts";
-import { SlotPool } from "../kernels/slot_pool.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import type { MetricInit, WorkerNetAddress } from "../proto/gen/common.ts";
 import { Routing } from "../proto/gen/rockpool_internal.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { openChannel } from "../rpc/channel.ts";
 import { MasterChannel, type MasterInquiry } from "../rpc/master_channel.ts";
-import { MessageMemory } from "../rpc/message_assembler.ts";
 import { openRpcServer, type RpcTransport } from "../rpc/open_server.ts";
 import type { ImpersonationRule, PasswordCheck } from "../rpc/sasl.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../rpc/sasl.ts";
@@ -53,15 +50,12 @@ import { workerPeersTable } from "./peers/peer_service.ts";
 import { Peers } from "./peers/peers.ts";
 import { Router } from "./peers/router.ts";
 import { Sources } from "./peers/sources.ts";
-import { leaseTable } from "./readers/lease_service.ts";
-import { type ReaderEvent, type ReaderOptions, ReaderPool } from "./readers/reader_pool.ts";
 import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
 import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/eviction/file_states.ts";
 import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
-import { FramePool } from "./streams/chunk_codec.ts";
 import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
 import {
   blockWorkerTable,
@@ -142,8 +136,6 @@ export type WorkerOptions = {
   /** How often the worker asks the leader for the list of pinned files: 1 s. */
   readonly pinIntervalMs: number;
   readonly rpcServer: RpcTransport;
-  /** Processes that serve cached reads. Left out: none. */
-  readonly readers?: ReaderOptions | undefined;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
   /** HTTP/2 window for data that clients send. */
@@ -160,11 +152,9 @@ export type MasterFollower = { close(): Promise<void> };
 export type WorkerDeps = {
   /** Left out: the disks of this machine. */
   readonly disk?: Disk;
-  /** All of the kernels' arena is used for the slots. */
-  readonly kernels: Kernels;
   readonly world: World;
   readonly ufs: MountedUfs;
-  readonly onEvent: (event: WorkerEvent | RpcServerEvent | ReaderEvent) => void;
+  readonly onEvent: (event: WorkerEvent | RpcServerEvent) => void;
   /** Metrics of the under stores, for the masters. */
   readonly storeMetrics?: () => readonly MetricInit[];
   /** Called after each RPC, for metrics. */
@@ -182,8 +172,6 @@ export type WorkerStatus = {
   readonly counters: Readonly<WorkerCounters>;
   /** Whether it is decommissioned, and still hands its blocks over. */
   readonly isHandingOver: boolean;
-  readonly freeSlots: number;
-  readonly slotCount: number;
 };
 
 export interface WorkerProcess {
@@ -201,11 +189,6 @@ export interface WorkerProcess {
   stop(): Promise<void>;
 }
 
-/**
- * Slots of the kernels' arena that receive chunks of written blocks. The chunks get their checksums
- * there, and go from there to the disk. Other memory receives them when these are in use.
- */
-export const REQUEST_SLOTS = 16;
 /**
  * Longest message: the longest chunk that any client sends, with its framing, and room for
  * commands.
@@ -308,17 +291,9 @@ async function open(
   counters: WorkerCounters,
   onEvent: (event: WorkerEvent) => void,
 ): Promise<Running> {
-  const { kernels, world } = deps;
+  const { world } = deps;
   const { clock, timers } = world;
   const startedMs = clock.wallMs();
-  const slots = new SlotPool(kernels);
-  const requestMemory = new MessageMemory(
-    Array.from({ length: REQUEST_SLOTS }, () => {
-      const slot = slots.take();
-      invariant(slot !== null, "the arena has slots for requests");
-      return slot.withHeadroom;
-    }),
-  );
   const masters = new FollowedMasters(options);
   const leaderCalls = new MasterChannel({
     addresses: options.masters,
@@ -341,14 +316,14 @@ async function open(
       home.requireOwn(folder);
       deps.lock(folder);
     },
-    ...{ kernels, slots, files: ownFiles, clock, timers, onEvent },
+    ...{ files: ownFiles, clock, timers, onEvent },
   });
   let address = addressOf(options, options.rpcPort);
   let sync: MasterSync | null = null;
   const confirm = async () => sync?.confirm();
   const leader = new Leader({ calls: leaderCalls, store, confirm, address: () => address });
   const mounts = new Mounts(leader, deps.ufs, world);
-  const peers = new Peers(options.credentials, timers);
+  const peers = new Peers(options.credentials);
   const drain = new Drain({
     blockCount: () => store.blockCount,
     ...{ calls: leaderCalls, world, counters, confirm, onEvent },
@@ -363,7 +338,7 @@ async function open(
   );
   const usage = new UsageMeter(counters, world);
   const shared = {
-    ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
+    ...{ access, store, mounts, storeFiles, peers, committer, counters, onEvent },
     leaderCalls,
     clock,
     usage,
@@ -398,18 +373,12 @@ async function open(
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
   const persister = new Persister({ ...shared, leader, fetcher, files });
-  const readers = readerPoolOf(options, deps);
-  const server = await openServer(options, deps, requestMemory, readers);
-  if (readers !== undefined)
-    server.addService(leaseTable({ fetcher, onCallEnd: deps.onCallEnd, ...shared }));
-  // grpc-js does not tell when it has dropped a message.
-  const frames = new FramePool(options.rpcServer === "h2" ? slots : null);
+  const server = await openServer(options, deps);
   const workerId = () => leader.ownId();
   server.addService(
     blockWorkerTable({
       ...shared,
       leader,
-      frames,
       timers,
       fetcher,
       router,
@@ -428,7 +397,6 @@ async function open(
     return sync?.status().every(({ state }) => state === "registered") === true;
   };
   server.addService(prefetchTable({ access, fetcher, router, leader, takesHints, report }));
-  const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, () =>
     confirm().then(() => handover.noteStanding()),
   );
@@ -464,7 +432,6 @@ async function open(
   );
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
-  await readers?.start();
   const metrics = () => [
     ...workerMetrics(address.host ?? options.hostname, counters),
     ...(deps.storeMetrics?.() ?? []),
@@ -510,8 +477,6 @@ async function open(
       masters: sync.status(),
       counters: { ...counters },
       isHandingOver: handover.isPending,
-      freeSlots: slots.freeCount,
-      slotCount: slots.slotCount - REQUEST_SLOTS,
     }),
     drain: (signal) => drain.run(signal).then(() => handover.beforeStop(signal)),
     holderOf: (hash) => holders.find(hash),
@@ -528,7 +493,7 @@ async function open(
           lengthBytes,
         );
       };
-      return openVerifiedBlock(blockId, { store, slots, kernels, joiner, onRead });
+      return openVerifiedBlock(blockId, { store, onRead });
     },
     blocks: () =>
       store
@@ -544,7 +509,6 @@ async function open(
       if (!sync.isLed) leaderCalls.close();
       await foundBlocks.stop();
       await server.close(STOP_GRACE_MS);
-      readers?.close();
       leaderCalls.close();
       peers.close();
       await Promise.all([jobs.stop(), fetcher.stop()]);
@@ -652,26 +616,14 @@ function checkedStorage({ storage }: WorkerOptions): BlockStoreOptions {
   );
 }
 
-function readerPoolOf(options: WorkerOptions, deps: WorkerDeps): ReaderPool | undefined {
-  const { readers, rpcServer, tls, windowBytes } = options;
-  if (readers === undefined || readers.count === 0 || rpcServer !== "h2") return undefined;
-  return new ReaderPool(readers, { flavour: deps.kernels.flavour, tls, windowBytes }, deps.onEvent);
-}
-
-async function openServer(
-  options: WorkerOptions,
-  deps: WorkerDeps,
-  requestMemory: MessageMemory,
-  relays: ReaderPool | undefined,
-): Promise<RpcServer> {
+async function openServer(options: WorkerOptions, deps: WorkerDeps): Promise<RpcServer> {
   const { authentication, rpcServer, windowBytes, tls } = options;
   const { onEvent, onCallEnd } = deps;
   const shared = {
     messageBytesMax: MESSAGE_BYTES_MAX,
-    windowBytes: Math.max(windowBytes, 2 * SLOT_BYTES),
+    windowBytes: Math.max(windowBytes, 2 * CHUNK_BYTES),
     keepalive: CLIENT_KEEPALIVE,
-    requestMemory,
-    relays,
+    threads: dataPlane().threads,
     tls,
     onEvent,
     ...(onCallEnd === undefined ? {} : { onCallEnd }),

@@ -86,7 +86,7 @@ const rows: readonly FuzzTarget[] = Object.entries(ROWS).map(([name, decode]) =>
 const pageTable: FuzzTarget = {
   name: "page-table",
   seeds: () => [new Uint8Array(readFileSync("test/fixtures/worker/page_table_v1.bin"))],
-  run: (bytes) => `${Math.sign(decodePageTable(bytes, kernels).pages.bytes)} cached`,
+  run: (bytes) => `${Math.sign(decodePageTable(bytes).pages.bytes)} cached`,
   repair(bytes) {
     if (bytes.length < 32) return bytes;
     const out = bytes.slice();
@@ -100,8 +100,8 @@ const checksums: FuzzTarget = {
   name: "page-checksums",
   seeds: () => [new Uint8Array(readFileSync("test/fixtures/worker/page_checksums_v1.bin"))],
   run(bytes) {
-    const value = decodePageChecksums(bytes, kernels);
-    if (Buffer.compare(encodePageChecksums(value, kernels), bytes) !== 0)
+    const value = decodePageChecksums(bytes);
+    if (Buffer.compare(encodePageChecksums(value), bytes) !== 0)
       throw new Error("a checksum file has two spellings");
     return `${Math.min(value.crcs.length, 9)} pages`;
   },

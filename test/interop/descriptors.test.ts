@@ -117,6 +117,8 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CompleteFilePOptions 1003 is_overwrite optional bool -",
   "field alluxio.grpc.file.CompleteFilePOptions 1004 last_block_worker_id optional int64 -",
   "field alluxio.grpc.file.CompleteFilePOptions 1005 written_length optional int64 -",
+  "field alluxio.grpc.block.Chunk 1000 page_crcs optional bytes -",
+  "field alluxio.grpc.block.OpenLocalBlockResponse 1000 is_in_memory optional bool -",
   "field alluxio.grpc.block.OpenLocalBlockRequest 1000 length optional int64 -",
   "field alluxio.grpc.block.WriteResponse 1000 last_block_worker_id optional int64 -",
   "field alluxio.grpc.file.GetStatusPOptions 1000 awaits_persist optional bool -",

@@ -110,8 +110,8 @@ workers:
   medium: disk
   # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
   terminationGracePeriodSeconds: 75
-  # Processes that serve cached reads and TLS. Add a core and 200Mi to the requests for each.
-  readerProcesses: 0
+  # Data threads of a worker. null: one for every two cores of the node, within resources.limits.
+  readerProcesses: null
   storageClassName: null
   resources:
     requests: {cpu: 500m, memory: 512Mi}

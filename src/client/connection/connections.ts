@@ -7,12 +7,14 @@ import { randomUUID } from "node:crypto";
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { type CallTracer, callTracer } from "../../rpc/call_trace.ts";
+import type { ChannelOptions } from "../../rpc/channel.ts";
 import {
   type BidiCall,
   type Credentials,
   openChannel,
   type RpcChannel,
 } from "../../rpc/channel.ts";
+import { ChannelSet } from "../../rpc/channel_set.ts";
 import { MasterChannel, type MasterInquiry, type RetryListener } from "../../rpc/master_channel.ts";
 import type { MethodShape } from "../../rpc/service.ts";
 import type { ConnectOptions } from "../options.ts";
@@ -127,29 +129,31 @@ type WorkerConnectionOptions = {
 
 class WorkerConnections implements WorkerPort {
   readonly #options: WorkerConnectionOptions;
-  readonly #channels = new Map<string, RpcChannel>();
+  readonly #channels = new Map<string, ChannelSet>();
+  /** Pings have a connection of their own, where they do not queue behind blocks. */
+  readonly #pings = new Map<string, RpcChannel>();
   #isClosed = false;
 
   constructor(options: WorkerConnectionOptions) {
     this.#options = options;
   }
 
-  /** Pings have a connection of their own, where they do not queue behind blocks. */
-  #channel(address: WorkerNetAddress, use: "blocks" | "pings" = "blocks"): RpcChannel {
-    const key = `${addressKey(address)} ${use}`;
-    const known = this.#channels.get(key);
-    if (known !== undefined) return known;
-    const { auth } = this.#options;
-    const silenceMs = use === "pings" ? PING_SILENCE_MS : this.#options.silenceMs;
-    const channel = openChannel({
+  #optionsOf(address: WorkerNetAddress, silenceMs: number): ChannelOptions {
+    return {
       host: connectHost(address),
       port: address.dataPort,
-      auth,
+      auth: this.#options.auth,
       windowBytes: BLOCK_WINDOW_BYTES,
       keepalive: { timeMs: silenceMs / 3, timeoutMs: (2 * silenceMs) / 3 },
-    });
-    this.#channels.set(key, channel);
-    return channel;
+    };
+  }
+
+  #channel(address: WorkerNetAddress): RpcChannel {
+    const key = addressKey(address);
+    const channels =
+      this.#channels.get(key) ?? new ChannelSet(this.#optionsOf(address, this.#options.silenceMs));
+    this.#channels.set(key, channels);
+    return channels.pick();
   }
 
   bidi<Q, S, QInit, SInit>(
@@ -173,13 +177,18 @@ class WorkerConnections implements WorkerPort {
 
   async ping(address: WorkerNetAddress): Promise<void> {
     if (this.#isClosed) throw new RockpoolError("CANCELLED", "The client is closed");
-    await this.#channel(address, "pings").ping();
+    const key = addressKey(address);
+    const channel = this.#pings.get(key) ?? openChannel(this.#optionsOf(address, PING_SILENCE_MS));
+    this.#pings.set(key, channel);
+    await channel.ping();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const channel of this.#channels.values()) channel.close();
-    this.#channels.clear();
+    for (const channels of [this.#channels, this.#pings]) {
+      for (const channel of channels.values()) channel.close();
+      channels.clear();
+    }
   }
 }
 

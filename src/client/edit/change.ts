@@ -3,7 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import type { DeriveBlockRequestInit, EditedRange } from "../../proto/gen/edits.ts";
 
 /** Bytes that need not be in memory. Replicas and retries read them again. */
@@ -139,8 +139,8 @@ function* unwritten(from: number, to: number, keptBytes: number) {
 }
 
 async function* written(source: ContentSource, from: number, to: number) {
-  for (let at = from; at < to; at += SLOT_BYTES) {
-    const wanted = Math.min(SLOT_BYTES, to - at);
+  for (let at = from; at < to; at += CHUNK_BYTES) {
+    const wanted = Math.min(CHUNK_BYTES, to - at);
     const data = await source.read(at, wanted);
     if (data.length !== wanted)
       throw invalid(

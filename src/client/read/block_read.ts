@@ -12,19 +12,19 @@
  * @module
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { invariant } from "../../common/invariant.ts";
+import { mark } from "../../common/marks.ts";
 import { orNull } from "../../common/or_null.ts";
 import { byOwnership } from "../../common/placement.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import { isDamagedInStore } from "../../common/store_damage.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
-import { blockChunks, type ChunksOptions, shortRange } from "../../rpc/block_chunks.ts";
+import { BlockChunks } from "../../rpc/block_chunks.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
 import { CHECK_MS } from "../../rpc/worker_liveness.ts";
-import { type ClientContext, cancelled, pause, throwIfAborted, within } from "../context.ts";
+import { type ClientContext, pause, throwIfAborted } from "../context.ts";
 import type { BlockLocation, FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import {
@@ -35,7 +35,9 @@ import {
   readSources,
   type WorkerView,
 } from "../workers/block_policy.ts";
+import type { Chunks } from "./buffered_chunks.ts";
 import { HedgedRead } from "./hedged_read.ts";
+import { LocalChunks } from "./local_chunks.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /**
@@ -87,64 +89,9 @@ const isRelay = ({ routing, isHolder }: Source) => routing === Routing.COPY && !
 type BlockReadOptions = {
   readonly readType: ReadType;
   readonly signal: Signal;
-  /** As in {@link ReadRange}. */
-  readonly reusesMemory: boolean;
   /** Whether the reader may stop taking chunks for any time. */
   readonly mayPause: boolean;
 };
-
-/**
- * Chunks of one block from one worker, in order, exactly `lengthBytes` in all.
- * @throws RockpoolError of the worker: OUT_OF_RANGE when the file was changed in its under store;
- * DEADLINE_EXCEEDED when it stalls; UNAVAILABLE when it ends early
- */
-async function* readFromWorker(
-  context: ClientContext,
-  address: WorkerNetAddress,
-  request: ChunksOptions["request"],
-  { signal }: BlockReadOptions,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const from = addressKey(address);
-  const { streamStallMs } = context.patience;
-  const patiently = <T>(answer: Promise<T>) =>
-    within(answer, streamStallMs, `Reading from worker ${from}`);
-  const call = await context.workerPort.bidi(address, readBlockCall, signal);
-  try {
-    yield* blockChunks(call, { request, from, patiently });
-  } catch (error) {
-    if (signal?.aborted === true) throw cancelled(signal);
-    throw error;
-  }
-}
-
-/** The same from the disk of a worker on this host, which keeps the block there meanwhile. */
-async function* readFromDisk(
-  context: ClientContext,
-  address: WorkerNetAddress,
-  { blockId = 0n, offset, length, promote }: ChunksOptions["request"],
-  { signal, reusesMemory }: BlockReadOptions,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const { localBlocks, patience, workerPort } = context;
-  const { OpenLocalBlock } = BlockWorker.methods;
-  const call = await workerPort.bidi(address, OpenLocalBlock, signal);
-  try {
-    call.send({ blockId, promote, length });
-    const answer = call.responses.next();
-    const opened = await within(answer, patience.streamStallMs, `Opening block ${blockId}`);
-    const path: string | undefined = opened.done === true ? undefined : opened.value.path;
-    if (path === undefined || localBlocks === undefined)
-      throw new RockpoolError("UNAVAILABLE", `The worker names no file of block ${blockId}`);
-    const range = { blockId, startBytes: offset, lengthBytes: length, reusesMemory };
-    for await (const bytes of localBlocks.read(path, range)) {
-      throwIfAborted(signal);
-      yield bytes;
-    }
-    call.end();
-    await within(call.responses.next(), patience.streamStallMs, `Closing block ${blockId}`);
-  } finally {
-    call.cancel();
-  }
-}
 
 /**
  * The data that a worker needs to fetch the block from the under store; undefined when the file is
@@ -189,6 +136,8 @@ export class BlockReader {
   #isWorkerMissing: boolean | null = null;
   /** False after the file of a local block could not be read. */
   #canReadHere = true;
+  /** True once a chunk has not matched its checksums. Workers then verify their pages, too. */
+  #suspectsDamage = false;
   #doneBytes = 0;
   #progressMs = 0;
   #hasHedgedSlow = false;
@@ -222,6 +171,16 @@ export class BlockReader {
     return !workers.isSingle && !this.#locations.some(({ address }) => isLocal(address, here));
   }
 
+  /**
+   * Whether its block should be received while those before it are read: a data thread has no
+   * stream yet, and the block comes through one.
+   */
+  get gainsByOwnThread(): boolean {
+    const { sendingAhead, here, localBlocks } = this.#context;
+    const isOnDisk = this.#locations.some(({ address }) => isLocal(address, here));
+    return sendingAhead.size < dataPlane().threads.length && !(isOnDisk && localBlocks);
+  }
+
   /** Takes a window for a `read` that begins now, and then pauses. False if they are scarce. */
   reserveWindow(): boolean {
     const { sendingAhead } = this.#context;
@@ -233,7 +192,8 @@ export class BlockReader {
     return this.#file.blocks.find(({ id }) => id === this.#range.id)?.locations ?? [];
   }
 
-  async *read(): AsyncGenerator<Uint8Array, void, undefined> {
+  /** The consumer releases each chunk. */
+  async *read(): Chunks {
     let pauseMs = ROUND_PAUSE_MIN_MS;
     this.#progressMs = performance.now();
     try {
@@ -253,36 +213,6 @@ export class BlockReader {
     } finally {
       this.#context.sendingAhead.delete(this);
     }
-  }
-
-  /**
-   * In place of `read`, for a short range and no signal. The file of a leased directory is one of
-   * many, so it is first read without the cost of hedging, unless it has a second replica.
-   */
-  async readAll(): Promise<Uint8Array[]> {
-    this.#known = await this.#sources(false);
-    const [source, second] = this.#promising(this.#known);
-    const isHedged = second?.isHolder === true && source?.routing !== Routing.COPY;
-    if (this.#file.isLeased === true && source !== undefined && !isHedged)
-      try {
-        return await this.#readAllFrom(source);
-      } catch (error) {
-        this.#leave({ isFromDisk: false, ...source }, error, []);
-      }
-    const chunks: Uint8Array[] = [];
-    for await (const bytes of this.read()) chunks.push(bytes);
-    return chunks;
-  }
-
-  #readAllFrom(source: Source): Promise<Uint8Array[]> {
-    const { address } = source;
-    const { workerPort, liveness, patience } = this.#context;
-    const request = this.#request(source, this.#range.startBytes, this.#range.lengthBytes);
-    const opening = workerPort.bidi(address, readBlockCall, null, patience.streamStallMs);
-    const reading = opening.then((call) =>
-      shortRange(call, { request, from: addressKey(address) }),
-    );
-    return liveness.unlessLeft(address, reading, () => this.#isStalled(source));
   }
 
   #isAvoided(source: ReadSource): boolean {
@@ -305,22 +235,22 @@ export class BlockReader {
   }
 
   /** Reads until the range is complete, or every source has failed. */
-  async *#round(): AsyncGenerator<Uint8Array, void, undefined> {
+  async *#round(): Chunks {
     const streams = new HedgedRead<OpenedSource>(this.#signal);
     try {
-      while (!this.#isDone || streams.sources.length > 0) {
+      while (!this.#isDone || !streams.isEmpty) {
         throwIfAborted(this.#signal);
-        if (streams.sources.length === 0 && !this.#open(streams, this.#known)) return;
+        if (streams.isEmpty && !this.#open(streams, this.#known)) return;
         const event = await streams.next(CHECK_MS);
         if (event === null) this.#hedge(streams);
         else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
-        else if (event.kind === "bytes") {
-          this.#doneBytes += event.bytes.length;
+        else if (event.kind === "chunk") {
+          this.#doneBytes += event.chunk.length;
           invariant(
             this.#doneBytes <= this.#range.lengthBytes,
             "hedged streams deliver each byte once",
           );
-          yield event.bytes;
+          yield event.chunk;
           this.#progressMs = performance.now();
         }
       }
@@ -344,10 +274,15 @@ export class BlockReader {
       startBytes + this.#doneBytes,
       takesRest ? restBytes : CHUNK_BYTES,
     );
-    const read = isFromDisk ? readFromDisk : readFromWorker;
-    streams.add({ isFromDisk, ...source }, (signal) =>
-      read(this.#context, source.address, request, { ...this.#options, signal }),
-    );
+    const { address } = source;
+    const chunks = isFromDisk
+      ? new LocalChunks(this.#context, address, request)
+      : new BlockChunks(
+          this.#context.workerPort.bidi(address, readBlockCall, null),
+          request,
+          keyOf(source),
+        );
+    streams.add({ isFromDisk, ...source }, chunks);
     return true;
   }
 
@@ -360,6 +295,13 @@ export class BlockReader {
 
   /** Opens one more stream if the open ones are unlikely to deliver soon. */
   #hedge(streams: HedgedRead<OpenedSource>): void {
+    throwIfAborted(this.#signal);
+    const { streamStallMs } = this.#context.patience;
+    for (const source of streams.cancelStalled(streamStallMs)) {
+      const message = `Reading from worker ${keyOf(source)} took over ${streamStallMs} ms`;
+      this.#leave(source, new RockpoolError("DEADLINE_EXCEEDED", message), streams.sources);
+    }
+    if (streams.isEmpty) return;
     const areStalled = streams.sources.every((source) => this.#isStalled(source));
     if (this.#isDone) {
       if (areStalled) streams.close();
@@ -423,6 +365,7 @@ export class BlockReader {
       openUfsBlockOptions: this.#ufs,
       routing,
       sourceId,
+      suspectsDamage: this.#suspectsDamage,
     };
   }
 
@@ -484,6 +427,11 @@ export class BlockReader {
       return;
     }
     if (!(error instanceof RockpoolError)) throw error;
+    if (error.reason === "CHECKSUM_MISMATCH" && !this.#suspectsDamage) {
+      mark("read.retriedAfterMismatch");
+      this.#suspectsDamage = true;
+      return;
+    }
     // A cached copy may still come, whatever has become of the file in the under store.
     const left = isRelay(source) ? this.#known : open;
     if (FINAL.has(error.status) && !left.some(({ isHolder }) => isHolder)) throw error;

@@ -3,27 +3,27 @@
  *
  * A block that is opened ahead holds one stream's window in this process. Its worker fetches the
  * rest into its cache meanwhile. The distance grows with the bytes that the reader has taken, so a
- * reader that stops early wastes little.
+ * reader that stops early wastes little. While data threads are idle, the next blocks are received
+ * whole, each by a connection of its own.
  * @module
  */
 import { setMaxListeners } from "node:events";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { throwIfAborted } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import type { BlockReader } from "./block_read.ts";
+import type { Chunks } from "./buffered_chunks.ts";
+import { BufferedChunks } from "./buffered_chunks.ts";
 
 const GROWTH = 4;
 const AHEAD_BYTES_MAX = 128 * 1024 * 1024;
 const AHEAD_BLOCKS_MAX = 12;
-
-type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
+/** So much of a block is received ahead: all of one of the default size. */
+const THREAD_BYTES = 64 * 1024 * 1024;
 
 /** The reader of the bytes from a position of the file to the end of their block or range. */
 export type ReaderAt = (positionBytes: number, signal: Signal) => BlockReader;
-
-type Opened = {
-  readonly chunks: Chunks;
-  readonly first?: Promise<IteratorResult<Uint8Array, void>>;
-};
 
 export class BlockSequence {
   readonly #readerAt: ReaderAt;
@@ -31,7 +31,7 @@ export class BlockSequence {
   readonly #endBytes: number;
   readonly #aborter = new AbortController();
   /** The block that is being read, and those ahead of it. */
-  readonly #opened: Opened[] = [];
+  readonly #opened: BufferedChunks[] = [];
   #next: BlockReader | null = null;
   #openedBytes: number;
   #positionBytes: number;
@@ -51,8 +51,8 @@ export class BlockSequence {
     try {
       while (this.#positionBytes < this.#endBytes) {
         throwIfAborted(signal);
-        const { chunks, first } = this.#opened[0] ?? this.#open(this.#nextReader(), false);
-        for (let next = await (first ?? chunks.next()); !next.done; next = await chunks.next()) {
+        const chunks = this.#opened[0] ?? this.#open(this.#nextReader());
+        for (let next = await chunks.next(); !next.done; next = await chunks.next()) {
           this.#positionBytes += next.value.length;
           yield next.value;
           this.#openAhead();
@@ -62,7 +62,7 @@ export class BlockSequence {
     } finally {
       signal?.removeEventListener("abort", passOn);
       if (this.#opened.length > 0) this.#aborter.abort(new Error("the read has ended"));
-      for (const { chunks } of this.#opened) chunks.return().catch(() => undefined);
+      for (const chunks of this.#opened) chunks.close();
     }
   }
 
@@ -73,21 +73,23 @@ export class BlockSequence {
 
   #openAhead(): void {
     const earnedBytes = GROWTH * (this.#positionBytes - this.#startBytes);
+    const aheadBytesMax = Math.max(AHEAD_BYTES_MAX, dataPlane().threads.length * THREAD_BYTES);
     while (this.#openedBytes < this.#endBytes && this.#opened.length <= AHEAD_BLOCKS_MAX) {
       const distanceBytes = this.#openedBytes - this.#positionBytes;
-      if (distanceBytes >= Math.min(earnedBytes, AHEAD_BYTES_MAX)) return;
+      if (distanceBytes >= Math.min(earnedBytes, aheadBytesMax)) return;
       const reader = this.#nextReader();
       if (distanceBytes + reader.lengthBytes > earnedBytes) return;
-      const isBegun = reader.gainsByStartingEarly;
+      const isParallel = reader.gainsByOwnThread;
+      if (!isParallel && distanceBytes >= AHEAD_BYTES_MAX) return;
+      const isBegun = isParallel || reader.gainsByStartingEarly;
       if (isBegun && !reader.reserveWindow()) return;
-      this.#open(reader, isBegun);
+      const chunks = this.#open(reader);
+      if (isBegun) chunks.readAhead(isParallel ? THREAD_BYTES / CHUNK_BYTES : 1);
     }
   }
 
-  #open(reader: BlockReader, isBegun: boolean): Opened {
-    const chunks = reader.read();
-    const opened = isBegun ? { chunks, first: chunks.next() } : { chunks };
-    opened.first?.catch(() => undefined); // thrown when the reader gets there
+  #open(reader: BlockReader): BufferedChunks {
+    const opened = new BufferedChunks(reader.read());
     this.#opened.push(opened);
     this.#next = null;
     this.#openedBytes += reader.lengthBytes;

@@ -5,12 +5,15 @@
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { type Payload, releaseAll } from "../../data_plane/payload.ts";
+import { copyBytes, copyOf } from "../../kernels/copy_bytes.ts";
 import { checkedRange } from "../checked_options.ts";
 import { type ClientContext, throwIfAborted } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { BlockReader } from "./block_read.ts";
 import { BlockSequence, type ReaderAt } from "./block_sequence.ts";
+import type { Chunks } from "./buffered_chunks.ts";
 
 export type ReadRange = {
   /** First byte; 0 when left out. */
@@ -97,6 +100,19 @@ export class OpenedFile {
    * after it was opened, and the old bytes are gone
    */
   async *chunks(range: ReadRange = {}): AsyncGenerator<Uint8Array, void, undefined> {
+    let memory: Buffer | undefined;
+    for await (const payload of this.payloads(range)) {
+      const { length } = payload;
+      if (range.reusesMemory !== true || !memory || memory.length < length)
+        memory = Buffer.allocUnsafe(length);
+      copyBytes(payload.bytes, memory);
+      payload.release();
+      yield memory.subarray(0, length);
+    }
+  }
+
+  /** @internal As `chunks`, in buffers of the pool. The consumer releases each. */
+  async *payloads(range: ReadRange = {}): Chunks {
     const { startBytes = 0, lengthBytes, signal = null } = range;
     const isWhole = startBytes === 0 && lengthBytes === undefined;
     try {
@@ -113,24 +129,22 @@ export class OpenedFile {
     }
   }
 
-  async *#given(
-    { status, start, end }: Bounds,
-    range: ReadRange,
-    mayPause = true,
-  ): AsyncGenerator<Uint8Array, void, undefined> {
-    const { signal = null, reusesMemory = false } = range;
+  async *#given({ status, start, end }: Bounds, range: ReadRange, mayPause = true): Chunks {
+    const { signal = null } = range;
     if (start >= end) return;
     throwIfAborted(signal);
-    const readerAt: ReaderAt = (at, signal) =>
-      this.#blockAt(status, at, end, { signal, reusesMemory, mayPause });
+    const readerAt: ReaderAt = (at, signal) => this.#blockAt(status, at, end, { signal, mayPause });
     const isInOneBlock = (start % status.blockSizeBytes) + (end - start) <= status.blockSizeBytes;
     const chunks = isInOneBlock
       ? readerAt(start, signal).read()
       : new BlockSequence(readerAt, start, end).read(signal);
-    for await (const bytes of chunks) {
-      if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
+    for await (const chunk of chunks) {
+      if (!isSameVersion(status, this.#status)) {
+        chunk.release();
+        throw changedMeanwhile(status.path);
+      }
       this.#hasGiven = true;
-      yield bytes;
+      yield chunk;
     }
   }
 
@@ -143,33 +157,55 @@ export class OpenedFile {
     lengthBytes: number,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<Uint8Array> {
-    const range = Object.assign({}, options, {
-      startBytes: positionBytes,
-      lengthBytes,
-      reusesMemory: true,
-    });
+    const range = Object.assign({}, options, { startBytes: positionBytes, lengthBytes });
     const bounds = this.#bounds(range);
-    return this.#context.readTurns.of(this.#status.mountId).run(async () => {
-      const into = new Uint8Array(Math.max(0, bounds.end - bounds.start));
-      let filled = 0;
-      for await (const bytes of this.#given(bounds, range, false)) {
-        into.set(bytes, filled);
-        filled += bytes.length;
-      }
-      invariant(filled === into.length, "a read returns all bytes of its range, or fails");
-      return into;
-    }, options.signal);
+    const into = new Uint8Array(Math.max(0, bounds.end - bounds.start));
+    const target = Buffer.from(into.buffer);
+    await this.#readRange(bounds, range, (chunk, at) => {
+      copyBytes(chunk.bytes, target, at);
+      chunk.release();
+    });
+    return into;
   }
 
-  /** All bytes of a small file. Unlike `readAt`, it mostly needs no copy. */
+  /** @internal As `readAt`, in buffers of the pool, which the caller releases. */
+  async payloadsAt(startBytes: number, lengthBytes: number): Promise<Payload[]> {
+    const range = { startBytes, lengthBytes };
+    const chunks: Payload[] = [];
+    try {
+      await this.#readRange(this.#bounds(range), range, (chunk) => chunks.push(chunk));
+      return chunks;
+    } catch (error) {
+      releaseAll(chunks);
+      throw error;
+    }
+  }
+
+  /** All bytes of a small file. */
   async readWhole(): Promise<Uint8Array> {
-    const status = this.#status;
-    if (status.blocks.length !== 1) return this.readAt(0, status.lengthBytes);
-    const how = { signal: null, reusesMemory: false, mayPause: false };
-    const reader = this.#blockAt(status, 0, status.lengthBytes, how);
-    this.#hasGiven = true;
-    const chunks = await this.#context.readTurns.of(status.mountId).run(() => reader.readAll());
-    return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
+    const chunks = await this.payloadsAt(0, this.lengthBytes);
+    const whole = copyOf(...chunks.map(({ bytes }) => bytes));
+    releaseAll(chunks);
+    return whole;
+  }
+
+  /** @param take gets each chunk with its position in the range, and releases it */
+  #readRange(bounds: Bounds, range: ReadRange, take: (chunk: Payload, at: number) => void) {
+    const { status, start, end } = bounds;
+    const read = async () => {
+      let at = 0;
+      for await (const chunk of this.#given(bounds, range, false)) {
+        take(chunk, at);
+        at += chunk.length;
+        // The file of a leased directory is one of many. Its reader does not wait until it is
+        // cached.
+        if (at === end - start && status.isLeased === true) break;
+      }
+      invariant(at === Math.max(0, end - start), "a read gives all bytes of its range, or fails");
+    };
+    const isCached = status.blocks[Math.floor(start / status.blockSizeBytes)]?.locations.length;
+    // Reads that wait for a store must not take the turns of those that do not.
+    return this.#context.readTurns.of(isCached ? null : status.mountId).run(read, range.signal);
   }
 
   #bounds(range: ReadRange): Bounds {
@@ -189,7 +225,7 @@ export class OpenedFile {
     status: FileStatus,
     at: number,
     end: number,
-    how: { readonly signal: Signal; readonly reusesMemory: boolean; readonly mayPause: boolean },
+    how: { readonly signal: Signal; readonly mayPause: boolean },
   ) {
     const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = status;
     const index = Math.floor(at / blockSizeBytes);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { GrowingChunk } from "./chunk_memory.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { CopiedWrite } from "./copied_write.ts";
-import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand } from "./worker_write.ts";
-import { contextWith, streamTo } from "./write_fixture.ts";
+import { contextWith, streamTo, writeChunkTo } from "./write_fixture.ts";
 
 /**
  * Writes a block of one chunk.
@@ -25,15 +25,11 @@ async function write(count: number, hosts: string[], isLost = (_worker: number) 
   const command = blockCommand(1n, { spaceBytes, isPinned: true, mayOverflow: false });
   const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
   const block = new CopiedWrite(context, placement, count);
-  const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
-  growing.add(Buffer.alloc(CHUNK_BYTES));
-  await block.write(growing.finish(1));
+  await writeChunkTo(block);
   await block.close(false);
   assert.ok(committed.includes(block.address?.dataPort ?? -1));
   assert.equal(block.count, committed.length);
-  let spareCount = 0;
-  while (context.replayMemory.spare() !== undefined) spareCount += 1;
-  return { workers: committed.sort(), spareCount };
+  return { workers: committed.sort() };
 }
 
 test("copies go to different hosts, and to different workers of one when there is no other", async () => {
@@ -64,9 +60,11 @@ test("an error that all workers give ends the write", async () => {
   await assert.rejects(write(2, ["a", "b"], refuse), /The file is gone/);
 });
 
-test("memory is used again once, and only when every copy has its bytes", async () => {
-  assert.equal((await write(2, ["a", "b"])).spareCount, 1);
-  assert.equal((await write(2, ["a", "b"], (worker) => worker === 1)).spareCount, 0);
+test("the copies release their chunks, also when a worker is lost", async () => {
+  const { freeBytes } = dataPlane().pool;
+  await write(2, ["a", "b"]);
+  await write(2, ["a", "b"], (worker) => worker === 1);
+  assert.equal(dataPlane().pool.freeBytes, freeBytes);
 });
 
 /** A block with two copies at three workers, and the workers that have committed it. */
@@ -86,9 +84,7 @@ function begin(options: { spaceBytes: number; mayOverflow: boolean; isLost?: () 
   const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
   const block = new CopiedWrite(context, { ...placement, isSpaceOptional: mayOverflow }, 2);
   const writeChunk = () => {
-    const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
-    growing.add(Buffer.alloc(CHUNK_BYTES));
-    return block.write(growing.finish(1));
+    return writeChunkTo(block);
   };
   return { block, writeChunk, committed, memory: context.replayMemory };
 }

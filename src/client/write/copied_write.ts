@@ -51,10 +51,8 @@ export class CopiedWrite {
     return first?.address ?? null;
   }
 
-  /** @param chunk counts this write as one user */
   write(chunk: Chunk): Promise<void> {
     this.#lengthBytes += chunk.lengthBytes;
-    chunk.addUsers(this.#copies.size - 1);
     return this.#each((copy) => copy.write(chunk));
   }
 

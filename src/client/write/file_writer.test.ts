@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { CompleteFileOptions } from "../master_options.ts";
 import { FileWriter } from "./file_writer.ts";
-import { CHUNK_BYTES } from "./replay_memory.ts";
 import { contextWith, streamTo } from "./write_fixture.ts";
 
 /** More than a worker of the fixture has room for. */

@@ -11,23 +11,26 @@
 import type { ServerEncryption } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { parentOf, parsePath } from "../../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
 import { decodeReceipt } from "../../common/staging.ts";
 import { formatSize } from "../../common/units.ts";
 import { blocksForgotten } from "../../common/written_file_error.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { Gatherer } from "../../data_plane/gatherer.ts";
 import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
+import { throwIfAborted } from "../context.ts";
 import type { Change } from "../edit/change.ts";
 import { amend } from "../edit/file_edit.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
-import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
+import { Chunk } from "./chunk_memory.ts";
 import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
 import { type DetachedFile, withBlocks } from "./detached_file.ts";
 import { requireEncryption } from "./encrypted_writes.ts";
 import { warnOfFewerCopies } from "./fewer_copies.ts";
-import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
 
@@ -73,7 +76,7 @@ export class FileWriter {
   #getsIds = true;
   #lengthBytes = 0;
   /** Bytes that wait for more. */
-  #chunk: GrowingChunk | null = null;
+  #chunk: Gatherer | null = null;
   #sentBytes = 0;
   /** Length for which quotas have room, as far as is known. */
   #roomBytes: number;
@@ -149,31 +152,34 @@ export class FileWriter {
       );
     if (this.#lengthBytes + bytes.length > this.#roomBytes) await this.#findRoom(bytes.length);
     for (let at = 0; at < bytes.length; ) {
-      const rest = at === 0 ? bytes : bytes.subarray(at);
-      this.#chunk ??= this.#newChunk(rest.length);
-      at += this.#chunk.add(rest);
+      throwIfAborted(this.#cancelled.signal);
+      this.#chunk ??= this.#newChunk();
+      at += this.#chunk.add(bytes.subarray(at));
       if (this.#chunk.isFull) await this.sendRest();
     }
     this.#lengthBytes += bytes.length;
   }
 
   /** A chunk ends with its block. */
-  #newChunk(expectedBytes: number): GrowingChunk {
+  #newChunk(): Gatherer {
     const { blockSizeBytes } = this.#file;
     const bytesMax = Math.min(CHUNK_BYTES, blockSizeBytes - (this.#sentBytes % blockSizeBytes));
-    return new GrowingChunk(this.#context.replayMemory, bytesMax, expectedBytes);
+    return new Gatherer(bytesMax);
   }
 
   /** Sends the bytes that wait for a full chunk. */
   async sendRest(): Promise<void> {
-    const growing = this.#chunk;
+    using payload = this.#chunk?.take();
     this.#chunk = null;
-    if (growing === null) return;
+    if (!payload) return;
+    await dataPlane().crcsOf(payload);
     if (this.#sentBytes % this.#file.blockSizeBytes === 0) await this.#joinBlock();
-    const hasOwnStream = this.#isCaching && !this.#isAlong;
-    const chunk = growing.finish((this.#ufs === null ? 0 : 1) + (hasOwnStream ? 1 : 0));
+    const chunk = new Chunk(payload.slice());
     this.#sentBytes += chunk.lengthBytes;
-    await Promise.all([this.#ufs?.write(chunk), this.#cache(() => this.#writeToBlock(chunk))]);
+    const writes = [this.#ufs?.write(chunk), this.#cache(() => this.#writeToBlock(chunk))];
+    // A failure is reported at once, while the other write may still borrow the bytes.
+    void Promise.allSettled(writes).then(() => chunk.payload.release());
+    await Promise.all(writes);
     if (!this.#isCaching) await this.#numberBlocks();
   }
 
@@ -312,6 +318,7 @@ export class FileWriter {
 
   cancel(): void {
     this.#cancelled.abort();
+    this.#chunk?.take()?.release();
     this.#ufs?.cancel();
     this.#cancelBlocks();
   }

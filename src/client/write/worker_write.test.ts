@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { RequestType } from "../../proto/gen/block_worker.ts";
-import { GrowingChunk } from "./chunk_memory.ts";
-import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand, PlacedWrite } from "./worker_write.ts";
-import { contextWith, streamTo } from "./write_fixture.ts";
+import { contextWith, streamTo, writeChunkTo } from "./write_fixture.ts";
 
-/** Writes a chunk. @returns whether its memory is used again */
-async function isRecycled(lostCount: number): Promise<boolean> {
+/** Writes a chunk. @returns whether its buffer is released */
+async function isReleased(lostCount: number): Promise<boolean> {
   let callCount = 0;
   const context = contextWith(async () => streamTo(callCount++ < lostCount));
-  const { replayMemory } = context;
+  const { freeBytes } = dataPlane().pool;
   const command = blockCommand(1n, {
     spaceBytes: CHUNK_BYTES,
     isPinned: false,
@@ -20,17 +20,15 @@ async function isRecycled(lostCount: number): Promise<boolean> {
   });
   const placement = { what: "a block", command, spaceBytes: CHUNK_BYTES, isExtra: false };
   const write = new PlacedWrite(context, { ...placement, signal: null });
-  const growing = new GrowingChunk(replayMemory, CHUNK_BYTES, CHUNK_BYTES);
-  growing.add(Buffer.alloc(CHUNK_BYTES));
-  await write.write(growing.finish(1));
+  await writeChunkTo(write);
   await write.close();
   assert.equal(callCount, lostCount + 1);
-  return replayMemory.spare() !== undefined;
+  return dataPlane().pool.freeBytes === freeBytes;
 }
 
-test("memory that the connection to a lost worker may still send is not used again", async () => {
-  assert.equal(await isRecycled(0), true);
-  assert.equal(await isRecycled(1), false);
+test("a chunk is released after its commit, also when it was replayed to another worker", async () => {
+  assert.equal(await isReleased(0), true);
+  assert.equal(await isReleased(1), true);
 });
 
 test("a block that may overflow is given up when workers take long to refuse it", async (t) => {
@@ -45,9 +43,7 @@ test("a block that may overflow is given up when workers take long to refuse it"
   const spaceBytes = CHUNK_BYTES;
   const command = blockCommand(1n, { spaceBytes, isPinned: true, mayOverflow: true });
   const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
-  const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
-  growing.add(Buffer.alloc(CHUNK_BYTES));
-  await assert.rejects(new PlacedWrite(context, placement).write(growing.finish(1)), /is full/);
+  await assert.rejects(writeChunkTo(new PlacedWrite(context, placement)), /is full/);
 });
 
 test("no other worker is asked when the under store is full", async () => {

@@ -15,10 +15,10 @@ import { type ServerEncryption, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { isFullStore } from "../../common/full_store.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { isQuotaExceeded } from "../../common/quota_error.ts";
 import {
   RequestType,
-  WriteRequest,
   type WriteRequestCommandInit,
   type WriteResponse,
 } from "../../proto/gen/block_worker.ts";
@@ -29,7 +29,6 @@ import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";
 import type { EncryptionOutcome } from "./encrypted_writes.ts";
-import { CHUNK_BYTES } from "./replay_memory.ts";
 
 /** Every stream may keep this much without using the shared memory. */
 const REPLAY_FREE_BYTES = 4 * CHUNK_BYTES;
@@ -39,9 +38,6 @@ const REPLAY_BYTES_MAX = 64 * CHUNK_BYTES;
 const ROOM_HOPE_MS = 10_000;
 /** Pause between two rounds over all workers. */
 const SEARCH_PAUSE_MS = 200;
-
-/** Bytes of a file, or a command between them. */
-type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "keep" | "forget" | "release">;
 
 /**
  * One stream to one worker. Every method except `cancel` throws the error that ended the stream
@@ -104,10 +100,10 @@ export class WorkerWrite {
       throw new RockpoolError("UNAVAILABLE", `Worker ${this.#where} ended the write early`);
   }
 
-  async write({ encoded, lengthBytes }: Sent): Promise<void> {
+  async write(message: WriteMessageInit): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
-    this.#lengthBytes += lengthBytes;
-    if (!this.#call.send({ encoded }))
+    this.#lengthBytes += message.payload?.length ?? 0;
+    if (!this.#call.send(message))
       await this.#limited(this.#call.drained(), this.#context.patience.streamStallMs, "Sending");
     if (this.#failure !== null) throw this.#failure;
   }
@@ -191,17 +187,12 @@ export class PlacedWrite {
   readonly #failed = new Set<string>();
   #stream: WorkerWrite | null = null;
   #address: WorkerNetAddress | null = null;
-  /** All bytes so far; null once they are too many to keep. */
-  #replay: Sent[] | null = [];
+  /** All messages so far; null once they are too many to keep. */
+  #replay: WriteMessageInit[] | null = [];
   /** Those of them that count for the client's shared memory. */
-  readonly #counted: Sent[] = [];
+  readonly #counted: Chunk[] = [];
   #lengthBytes = 0;
   #isCancelled = false;
-  /**
-   * The connection to a lost worker may still have some of the chunks. With other bytes in their
-   * memory, that worker would cache a wrong block.
-   */
-  #hasLostStream = false;
   /** A worker was told to commit, and may have. */
   #isRepeat = false;
   #isWithFile = false;
@@ -239,12 +230,18 @@ export class PlacedWrite {
     return this.#stream?.lastBlockWorkerId ?? null;
   }
 
-  async write(chunk: Sent): Promise<void> {
+  async write(chunk: Chunk): Promise<void> {
+    // A copy that is given up may outlast the call that has lent the chunk.
+    using payload = chunk.payload.slice();
+    await this.#send({ payload }, chunk);
+  }
+
+  async #send(message: WriteMessageInit, chunk: Chunk | null): Promise<void> {
     const stream = this.#stream ?? (await this.#replayAnywhere(null, false));
-    this.#lengthBytes += chunk.lengthBytes;
-    this.#keep(chunk);
+    this.#lengthBytes += chunk?.lengthBytes ?? 0;
+    this.#keep(message, chunk);
     try {
-      await this.#unlessSilent(stream.write(chunk));
+      await this.#unlessSilent(stream.write(message));
     } catch (error) {
       await this.#replayAnywhere(error, false);
     }
@@ -265,8 +262,7 @@ export class PlacedWrite {
     // Within such a stream, workers know only one type of command.
     const fallback = command?.type === RequestType.UFS_FALLBACK_BLOCK;
     const along = fallback ? { ...command, ...OVERFLOWING_ALONG } : command;
-    const encoded = WriteRequest.encode({ command: along ?? NO_BLOCK });
-    await this.write({ ...NO_BYTES, encoded: Buffer.from(encoded) });
+    await this.#send({ command: along ?? NO_BLOCK }, null);
   }
 
   /** @param isWithFile as in {@link WorkerWrite.close} */
@@ -280,8 +276,6 @@ export class PlacedWrite {
         this.#isRepeat = true;
         await this.#replayAnywhere(error, true);
       }
-      if (this.#hasLostStream) return;
-      for (const chunk of this.#replay ?? []) chunk.release(this.#context.replayMemory);
     } finally {
       this.#forget();
     }
@@ -293,20 +287,21 @@ export class PlacedWrite {
     this.#forget();
   }
 
-  #keep(chunk: Sent): void {
+  #keep(message: WriteMessageInit, chunk: Chunk | null): void {
     if (this.#replay === null) return;
-    const isFree = this.#lengthBytes <= REPLAY_FREE_BYTES;
+    const isFree = chunk === null || this.#lengthBytes <= REPLAY_FREE_BYTES;
     const { replayMemory } = this.#context;
     if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(replayMemory))) {
       this.#forget();
       return;
     }
     if (!isFree) this.#counted.push(chunk);
-    this.#replay.push(chunk);
+    this.#replay.push(message.payload ? { payload: message.payload.slice() } : message);
   }
 
   /** Drops the kept bytes. From now on the write fails if its worker is lost. */
   #forget(): void {
+    for (const { payload } of this.#replay?.splice(0) ?? []) payload?.release();
     this.#replay = null;
     for (const chunk of this.#counted.splice(0)) chunk.forget(this.#context.replayMemory);
   }
@@ -317,13 +312,14 @@ export class PlacedWrite {
     let last = failure;
     for (;;) {
       if (last !== null) this.#dropStream(last);
-      const chunks = this.#replay;
-      if (chunks === null) throw last;
+      const messages = this.#replay;
+      if (messages === null) throw last;
       const address = await this.#place(deadlineMs, last);
       const begunMs = performance.now();
       try {
         const stream = await this.#open(address);
-        for (const chunk of chunks) await this.#unlessSilent(stream.write(chunk));
+        for (const message of messages) await this.#unlessSilent(stream.write(message));
+        if (this.#isCancelled) throw this.#cancelled(); // which has emptied the list
         this.#isRepeat ||= andClose;
         if (andClose) await this.#unlessSilent(stream.close(this.#isWithFile));
         return stream;
@@ -372,7 +368,6 @@ export class PlacedWrite {
   }
 
   #dropStream(failure: unknown): void {
-    this.#hasLostStream = true;
     this.#stream?.cancel();
     this.#stream = null;
     if (this.#isCancelled || isFinal(failure, this.#placement.command)) throw failure;
@@ -451,7 +446,6 @@ export class PlacedWrite {
   }
 }
 
-const NO_BYTES = { lengthBytes: 0, keep: () => true, forget: () => {}, release: () => {} };
 const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id: -1n };
 const OVERFLOWING_ALONG = {
   type: RequestType.ALLUXIO_BLOCK,

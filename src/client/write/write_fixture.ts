@@ -4,10 +4,13 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
 import { addressKey } from "../workers/block_policy.ts";
-import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
+import { Chunk } from "./chunk_memory.ts";
+import { ReplayMemory } from "./replay_memory.ts";
 
 /** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
 export function streamTo(isLost: boolean) {
@@ -44,4 +47,10 @@ export function contextWith(
     liveness: new WorkerLiveness(addressKey, async () => {}),
     workerPort: { bidi },
   } as unknown as ClientContext;
+}
+
+/** Writes a chunk of the pool. Only what the writer keeps of it stays allocated. */
+export async function writeChunkTo(write: { write(chunk: Chunk): Promise<void> }): Promise<void> {
+  using payload = dataPlane().pool.allocate(CHUNK_BYTES);
+  await write.write(new Chunk(payload));
 }

@@ -10,9 +10,8 @@ import type { BlockId } from "../../common/ids.ts";
 import { loadConfiguration } from "../../conf/load.ts";
 import { blockUrlPath } from "../../edge/block_url.ts";
 import { bodyOf } from "../../edge/edge_fixture.ts";
-import { CrcJoiner } from "../../kernels/crc_combine.ts";
 import { startWebServer } from "../../web/server.ts";
-import { id, inFolder, kernels, open, slots, write } from "../../worker/store/store_fixture.ts";
+import { id, inFolder, open, write } from "../../worker/store/store_fixture.ts";
 import { openVerifiedBlock } from "../../worker/store/verified_pieces.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { edgeBlockHandler } from "./edge_blocks.ts";
@@ -47,8 +46,7 @@ async function withBlocks(run: (blocks: Blocks) => Promise<void>): Promise<void>
       { configuration, world: nodeWorld() },
       {
         async openBlock(block) {
-          const deps = { store, slots, kernels, joiner: new CrcJoiner() };
-          const opened = await openVerifiedBlock(block, deps);
+          const opened = await openVerifiedBlock(block, { store });
           if (opened === null) return null;
           openCount++;
           await blocks.gate;

@@ -4,7 +4,7 @@
  * @module
  */
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { allowedBlock, BLOCK_PATH } from "../../edge/block_url.ts";
 import { STRETCH_BYTES, stretchedBytes, writeStretchHeader } from "../../edge/stretches.ts";
@@ -52,7 +52,7 @@ export function edgeBlockHandler(
     const { start, end, isPart } = range;
     const hasSums = request.query.get("sums") === "1";
     // One buffer is reused for all pieces, so that it stays in the processor's cache.
-    const bytesMax = Math.min(stretchedBytes(start, end), stretchedBytes(0, SLOT_BYTES));
+    const bytesMax = Math.min(stretchedBytes(start, end), stretchedBytes(0, CHUNK_BYTES));
     const memory = Buffer.allocUnsafeSlow(bytesMax);
     const take = (some: readonly VerifiedPiece[]) => {
       let at = 0;

@@ -4,7 +4,7 @@
  */
 
 import { accessSync, chmodSync, constants } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../common/limits.ts";
@@ -17,8 +17,6 @@ import { areLoginsRequired, doWorkersCheckUsers, serverTls } from "../../conf/se
 import { storageTiers } from "../../conf/storage_tiers.ts";
 import { UserKeys } from "../../conf/user_keys.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
-import { openKernels } from "../../kernels/load.ts";
-import { arenaBytesOf } from "../../kernels/slot_pool.ts";
 import type { RpcServerEvent } from "../../rpc/call_runner.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { loadSdk } from "../../ufs/s3/s3_loading.ts";
@@ -30,12 +28,10 @@ import {
 } from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";
 import type { WorkerEvent } from "../../worker/api/worker_api.ts";
-import { defaultReaderCount, type ReaderEvent } from "../../worker/readers/reader_pool.ts";
 import type { BlockStoreOptions } from "../../worker/store/block_store_options.ts";
 import type { Disk } from "../../worker/store/disk.ts";
 import {
   createWorker,
-  REQUEST_SLOTS,
   type WorkerOptions,
   type WorkerProcess,
 } from "../../worker/worker_process.ts";
@@ -62,8 +58,6 @@ import { masterFollower } from "./master_follower.ts";
 import { capacityOf, workerReadings } from "./worker_metrics.ts";
 import { startWorkerWeb } from "./worker_web.ts";
 
-/** Number of chunks in transit at the same time, 64 MiB in total; further streams wait. */
-const SLOT_COUNT = 64;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const PIN_INTERVAL_MS = 1000;
 export const BUILD_REVISION = "rockpool";
@@ -95,14 +89,6 @@ function storageOptions(configuration: Configuration): BlockStoreOptions {
       isAligned: configuration.get(WorkerKeys.isAligned),
     },
   };
-}
-
-function readerOptions({ configuration, scriptFolder }: DaemonContext): WorkerOptions["readers"] {
-  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
-  const count =
-    configuration.get(WorkerKeys.readerProcesses) ??
-    defaultReaderCount(availableParallelism(), memoryBytes);
-  return { count, script: new URL("reader.js", scriptFolder) };
 }
 
 function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOptions {
@@ -147,7 +133,6 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,
     rpcServer: configuration.get(CommonKeys.rpcServer),
-    readers: readerOptions(context),
     tls: serverTls(configuration),
     windowBytes: STREAM_WINDOW_BYTES,
     buildVersion: configuration.get(CommonKeys.version),
@@ -210,7 +195,7 @@ class WorkerDaemon implements Daemon {
     this.#context = context;
     const { configuration, telemetry, world } = context;
     this.#options = workerOptions(context, (hash) => this.#worker.holderOf(hash));
-    const log = telemetry.listen<WorkerEvent | RpcServerEvent | ReaderEvent>("worker", {
+    const log = telemetry.listen<WorkerEvent | RpcServerEvent>("worker", {
       blockCached: "debug",
       blockNotCached: "debug", // one for each cold read while there is no room
       blockOverflowed: "debug",
@@ -218,13 +203,11 @@ class WorkerDaemon implements Daemon {
       filePersisted: "debug",
       drainIncomplete: "warn",
       malformedMessage: "warn",
-      readerEnded: "error",
       handlerFailed: "error",
       blockQuarantined: "error",
       blockFilesGone: "error",
       masterOfOtherCluster: "error",
     });
-    const flavour = configuration.get(CommonKeys.rockpoolCore);
     // The first tier may be a RAM disk, which is empty after a reboot.
     const logs = configuration.get(CommonKeys.logsDir);
     const disks = new KnownDisks(join(logs, `worker.${DISKS_FILE}`));
@@ -240,7 +223,6 @@ class WorkerDaemon implements Daemon {
       stores.sentCountOf,
     );
     this.#worker = createWorker(this.#options, {
-      kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,
       disk: withModeLimit(this.#disks.disk, folderMode(configuration)),
       ufs: meters.open,

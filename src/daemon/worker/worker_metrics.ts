@@ -2,6 +2,9 @@
  * Metrics of a worker, with Alluxio's names where they exist.
  * @module
  */
+
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import type { WorkerProcess, WorkerStatus } from "../../worker/worker_process.ts";
 
@@ -24,7 +27,11 @@ const GAUGES: readonly (readonly [string, string, (status: WorkerStatus) => numb
     "Open reads and writes, and files that are being persisted",
     (s) => s.counters.readsActive + s.counters.writesActive + s.counters.persistsActive,
   ],
-  ["Worker.FreeSlots", "Chunks of kernel memory that are free", (s) => s.freeSlots],
+  [
+    "Worker.FreeSlots",
+    "Chunks for which the buffer pool has room",
+    () => Math.floor(dataPlane().pool.freeBytes / CHUNK_BYTES),
+  ],
 ];
 
 const COUNTERS: readonly (readonly [string, string, (count: Counters) => number])[] = [

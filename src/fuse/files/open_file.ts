@@ -14,6 +14,8 @@ import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
 import type { Instant, NewAttributes, PosixAttributes } from "../../common/posix.ts";
 import { Semaphore } from "../../common/semaphore.ts";
+import { Payload } from "../../data_plane/payload.ts";
+import { copyOf } from "../../kernels/copy_bytes.ts";
 import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
 import { answering, FuseError, fuseErrorOf } from "../kernel/errno.ts";
@@ -41,6 +43,8 @@ export type OpenFileParts = DraftParts & {
   readonly commitIntervalMs: number;
   /** The interval also applies to rewrites, which then replace the old bytes before their close. */
   readonly followsRewrites: boolean;
+  /** Whether readers of large files bypass the page cache. */
+  readonly streams: boolean;
   /** A commit has failed, and its changes are dropped. */
   readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
 };
@@ -333,7 +337,7 @@ export class OpenFile implements OpenVersion {
     opener: Opener,
     offsetBytes: number,
     lengthBytes: number,
-  ): Promise<readonly Uint8Array[]> {
+  ): Promise<readonly Payload[]> {
     const before = this.status;
     try {
       return await this.#read(opener, offsetBytes, lengthBytes);
@@ -350,13 +354,13 @@ export class OpenFile implements OpenVersion {
 
   #read(opener: Opener, offsetBytes: number, lengthBytes: number) {
     const { client } = opener;
-    if (this.#draft === null) return this.readerOf(client).read(offsetBytes, lengthBytes);
+    if (this.#draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
     return this.inTurn(async () => {
       if (this.#draft?.stream) await this.#makeReadable(this.#draft, opener);
       const draft = this.#draft;
-      if (draft === null) return this.readerOf(client).read(offsetBytes, lengthBytes);
+      if (draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
       const base = draft.base ?? this.readerOf(client);
-      return [await draft.buffer.read(base, offsetBytes, lengthBytes)];
+      return [Payload.of(await draft.buffer.read(base, offsetBytes, lengthBytes))];
     });
   }
 
@@ -433,7 +437,7 @@ export class OpenFile implements OpenVersion {
   ): Promise<void> {
     if (unique < 0 && -unique === this.#lastWrite) return Promise.resolve();
     const isSentAtOnce = this.#turnCount === 0 && this.#streamAt(offsetBytes) !== null;
-    const bytes = isSentAtOnce ? data : Buffer.from(data);
+    const bytes = isSentAtOnce ? data : copyOf(data);
     return this.inTurn(async () => {
       this.#isWriting = true;
       try {

@@ -30,6 +30,9 @@ import { ReadBudgets } from "./read_budget.ts";
 import { isMarkedUnfinished, requireFinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
 
+/** Shorter files are worth their place in the page cache. */
+const STREAMED_BYTES_MIN = 64 * 1024 * 1024;
+
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
 
 export type Opened = { readonly handle: number; readonly flags: number };
@@ -280,10 +283,12 @@ export class OpenFiles {
       this.#parts.kernel.dropAttributes(node.id);
     const keepsPages = node.pagesVersion === version;
     node.pagesVersion = version;
+    const isLarge = file.status.lengthBytes >= STREAMED_BYTES_MIN;
+    const isStreamed = this.#parts.streams && isLarge && !writes;
     const flags =
       (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) |
       (writes ? 0 : OPEN_FLAG.NO_FLUSH) |
-      (handle.isDirect ? OPEN_FLAG.DIRECT_IO : 0);
+      (handle.isDirect || isStreamed ? OPEN_FLAG.DIRECT_IO : 0);
     return { handle: handle.number, flags };
   }
 

@@ -11,9 +11,11 @@ import type { Guard } from "../../client/session/guard.ts";
 import { closed } from "../../client/write/closed.ts";
 import type { DetachedFile } from "../../client/write/detached_file.ts";
 import type { FileOutStream } from "../../client/write/file_out_stream.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { Gatherer } from "../../data_plane/gatherer.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import type { Base, WriteBuffer } from "./write_buffer.ts";
-
-const PIECE_BYTES = 1024 * 1024;
 
 export class Upload {
   /** True for the first version of a new file, which has its name from the start. */
@@ -22,10 +24,8 @@ export class Upload {
   /** Others have replaced the version before its publication was answered. */
   isReplaced = false;
   readonly #out: FileOutStream;
-  #piece: Buffer | null = null;
-  #spare: Buffer | null = null;
+  readonly #piece = new Gatherer(CHUNK_BYTES);
   #isRetained = false;
-  #filledBytes = 0;
   #sending: Promise<void> = Promise.resolve();
 
   private constructor(out: FileOutStream, isNamed: boolean) {
@@ -74,11 +74,9 @@ export class Upload {
   /** @param bytes are copied before this returns its promise */
   async append(bytes: Uint8Array): Promise<void> {
     this.lengthBytes += bytes.length;
-    let rest = Buffer.from(bytes.subarray(this.#take(bytes)));
-    while (this.#filledBytes === PIECE_BYTES) {
+    using rest = dataPlane().pool.keep(bytes.subarray(this.#piece.add(bytes)));
+    for (let at = 0; this.#piece.isFull; at += this.#piece.add(rest.bytes.subarray(at)))
       await this.#sendPiece();
-      rest = rest.subarray(this.#take(rest));
-    }
   }
 
   /** Sends the bytes that follow those sent so far. */
@@ -90,41 +88,29 @@ export class Upload {
     const startBytes = this.lengthBytes;
     this.lengthBytes = Math.max(startBytes, endBytes);
     await this.#sendPiece();
-    for (let at = startBytes; at < this.lengthBytes; at += PIECE_BYTES)
-      await this.#send(await buffer.read(base, at, Math.min(PIECE_BYTES, endBytes - at)));
-  }
-
-  #take(bytes: Uint8Array): number {
-    if (bytes.length === 0) return 0;
-    if (this.#piece === null)
-      [this.#piece, this.#spare] = [this.#spare ?? Buffer.allocUnsafeSlow(PIECE_BYTES), null];
-    const part = bytes.subarray(0, PIECE_BYTES - this.#filledBytes);
-    this.#piece.set(part, this.#filledBytes);
-    this.#filledBytes += part.length;
-    return part.length;
+    for (let at = startBytes; at < this.lengthBytes; at += CHUNK_BYTES)
+      await this.#send(
+        Payload.of(await buffer.read(base, at, Math.min(CHUNK_BYTES, endBytes - at))),
+      );
   }
 
   async #sendPiece(): Promise<void> {
-    const piece = this.#piece;
-    if (piece === null) return;
-    const bytes = piece.subarray(0, this.#filledBytes);
-    this.#piece = null;
-    this.#filledBytes = 0;
-    await this.#send(bytes, piece);
+    using piece = this.#piece.take();
+    if (piece !== null) await this.#send(piece);
   }
 
-  /** Waits for the piece before. @param spare is free once the bytes are sent */
-  async #send(bytes: Uint8Array, spare: Buffer | null = null): Promise<void> {
+  /** Waits for the piece before. */
+  async #send(piece: Payload): Promise<void> {
     await this.#sending;
+    const kept = piece.slice();
+    const { bytes } = kept;
     const sent = new Promise<void>((resolve, reject) => {
       this.#out.write(bytes, (error) => {
         if (error) reject(this.#out.errored ?? error);
         else resolve();
       });
     });
-    this.#sending = sent.then(() => {
-      this.#spare = spare;
-    });
+    this.#sending = sent.finally(() => kept.release());
     this.#sending.catch(() => undefined);
   }
 
@@ -147,6 +133,7 @@ export class Upload {
 
   /** Removes the bytes, unless they are published. */
   async discard(): Promise<void> {
+    this.#piece.take()?.release();
     if (this.#out.fate === "writing") await closed(this.#out.destroy());
   }
 }

@@ -3,17 +3,18 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import { VersionReader } from "./version_reader.ts";
 
 test("close() ends a stream that waits for the next read", async () => {
   let openCount = 0;
   const file = {
     lengthBytes: 2 * SMALL_FILE_BYTES,
-    readAt: async () => new Uint8Array(1),
-    async *chunks() {
+    payloadsAt: async () => [Payload.of(new Uint8Array(1))],
+    async *payloads() {
       openCount += 1;
       try {
-        yield new Uint8Array(1);
+        yield Payload.of(new Uint8Array(1));
       } finally {
         openCount -= 1;
       }

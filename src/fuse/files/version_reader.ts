@@ -7,8 +7,11 @@
  * @module
  */
 
+import type { Chunks } from "../../client/read/buffered_chunks.ts";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
+import { Payload, releaseAll, sliceAll } from "../../data_plane/payload.ts";
+import { copyOf } from "../../kernels/copy_bytes.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
 import { Scratch, type Spool } from "./scratch.ts";
@@ -21,21 +24,21 @@ const BEHIND_BYTES = 8 * MiB;
 /** Also counts what the worker has sent ahead. */
 const STREAM_BYTES = BEHIND_BYTES + 4 * MiB;
 
-type Piece = { readonly startBytes: number; readonly bytes: Uint8Array };
+type Piece = { readonly startBytes: number; readonly payload: Payload; servedBytes: number };
 
 /** The bytes from a position on, as far as they have been asked for. */
 class Stream {
   readonly startBytes: number;
-  readonly #chunks: AsyncGenerator<Uint8Array, void, undefined>;
+  readonly #chunks: Chunks;
   readonly #aborter = new AbortController();
-  #pieces: Piece[] = [];
+  readonly #pieces: Piece[] = [];
   #endBytes: number;
   #pending: Promise<void> | null = null;
 
   constructor(file: OpenedFile, startBytes: number) {
     this.startBytes = startBytes;
     this.#endBytes = startBytes;
-    this.#chunks = file.chunks({ startBytes, signal: this.#aborter.signal });
+    this.#chunks = file.payloads({ startBytes, signal: this.#aborter.signal });
   }
 
   get isWaiting(): boolean {
@@ -48,39 +51,51 @@ class Stream {
   }
 
   /** Null when others have read on so far that the bytes are no longer here. */
-  async read(offsetBytes: number, endBytes: number): Promise<readonly Uint8Array[] | null> {
+  async read(offsetBytes: number, endBytes: number): Promise<readonly Payload[] | null> {
     while (this.#endBytes < endBytes) {
       this.#pending ??= this.#fetch().finally(() => {
         this.#pending = null;
       });
       await this.#pending;
     }
-    if ((this.#pieces[0]?.startBytes ?? Number.POSITIVE_INFINITY) > offsetBytes) return null;
-    const found = this.#pieces.flatMap(({ startBytes, bytes }) => {
-      const from = Math.max(0, offsetBytes - startBytes);
-      const to = Math.min(bytes.length, endBytes - startBytes);
-      return from < to ? [bytes.subarray(from, to)] : [];
-    });
-    this.#dropBefore(endBytes - BEHIND_BYTES);
+    const first = this.#pieces[0]?.startBytes ?? Infinity;
+    if (first > offsetBytes) return null;
+    const payloads = this.#pieces.map(({ payload }) => payload);
+    const found = sliceAll(payloads, offsetBytes - first, endBytes - first);
+    this.#noteServed(offsetBytes, endBytes);
     return found;
+  }
+
+  /** The kernel keeps what it has got. So a piece is dropped early, while its memory is hot. */
+  #noteServed(offsetBytes: number, endBytes: number): void {
+    let keptBytes = endBytes - BEHIND_BYTES;
+    for (const piece of this.#pieces) {
+      const { startBytes, payload } = piece;
+      const end = startBytes + payload.length;
+      piece.servedBytes += Math.max(0, Math.min(end, endBytes) - Math.max(startBytes, offsetBytes));
+      const isFirst = piece === this.#pieces[0] || startBytes <= keptBytes;
+      if (isFirst && piece.servedBytes >= payload.length) keptBytes = Math.max(keptBytes, end);
+    }
+    this.#dropBefore(Math.min(keptBytes, endBytes));
   }
 
   async #fetch(): Promise<void> {
     const { value, done } = await this.#chunks.next();
     if (done === true || value === undefined) throw new Error("A stream ended before its file");
-    this.#pieces.push({ startBytes: this.#endBytes, bytes: value });
+    this.#pieces.push({ startBytes: this.#endBytes, payload: value, servedBytes: 0 });
     this.#endBytes += value.length;
+    if (this.#aborter.signal.aborted) this.#dropBefore(Infinity);
   }
 
   #dropBefore(positionBytes: number): void {
-    const kept = this.#pieces.findIndex(
-      ({ startBytes, bytes }) => startBytes + bytes.length > positionBytes,
-    );
-    if (kept > 0) this.#pieces = this.#pieces.slice(kept);
+    const endOf = ({ startBytes, payload }: Piece) => startBytes + payload.length;
+    while (this.#pieces[0] !== undefined && endOf(this.#pieces[0]) <= positionBytes)
+      this.#pieces.shift()?.payload.release();
   }
 
   close(): void {
     this.#aborter.abort(new Error("the file was closed"));
+    this.#dropBefore(Infinity);
     // The signal does not reach a generator that nobody asks, and it may hold a block's file open.
     this.#chunks.return().catch(() => undefined);
   }
@@ -89,7 +104,7 @@ class Stream {
 export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
-  #whole: Promise<Uint8Array> | null = null;
+  #whole: Promise<readonly Payload[]> | null = null;
   #stream: Stream | null = null;
   /** The bytes of a version that the cluster does not keep. */
   #kept: Scratch | null = null;
@@ -139,25 +154,35 @@ export class VersionReader {
 
   /** Fetches a small file before the first read asks for it. */
   async prefetch(): Promise<void> {
-    if (this.lengthBytes > 0 && this.lengthBytes <= SMALL_FILE_BYTES) await this.#fetchWhole();
+    if (this.lengthBytes === 0 || this.lengthBytes > SMALL_FILE_BYTES) return;
+    if (this.#budget.use(this, this.lengthBytes)) await this.#fetchWhole();
+    else releaseAll(await this.#file.payloadsAt(0, this.lengthBytes));
   }
 
-  #fetchWhole(): Promise<Uint8Array> {
-    if (!this.#budget.use(this, this.lengthBytes)) return this.#file.readWhole();
-    this.#whole ??= this.#file.readWhole().catch((error: unknown) => {
+  /** The reader must have its share of the budget. */
+  #fetchWhole(): Promise<readonly Payload[]> {
+    this.#whole ??= this.#file.payloadsAt(0, this.lengthBytes).catch((error: unknown) => {
       this.#whole = null;
       throw error;
     });
     return this.#whole;
   }
 
-  /** Fewer bytes only at the end of the file. @throws RockpoolError of the client */
+  /** As `readPayloads`, in memory that stays the caller's. */
   async read(offsetBytes: number, lengthBytes: number): Promise<readonly Uint8Array[]> {
+    const pieces = await this.readPayloads(offsetBytes, lengthBytes);
+    const copies = pieces.map(({ bytes }) => copyOf(bytes));
+    releaseAll(pieces);
+    return copies;
+  }
+
+  /** Fewer bytes only at the end of the file. @throws RockpoolError of the client */
+  async readPayloads(offsetBytes: number, lengthBytes: number): Promise<readonly Payload[]> {
     const endBytes = Math.min(offsetBytes + lengthBytes, this.lengthBytes);
     if (offsetBytes >= endBytes) return [];
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes);
     if (this.lengthBytes <= SMALL_FILE_BYTES && this.#budget.use(this, this.lengthBytes))
-      return [(await this.#fetchWhole()).subarray(offsetBytes, endBytes)];
+      return sliceAll(await this.#fetchWhole(), offsetBytes, endBytes);
     const continues =
       offsetBytes >= this.#lastEndBytes && offsetBytes <= this.#lastEndBytes + SMALL_FILE_BYTES;
     const isCovered = this.#stream?.covers(offsetBytes) === true;
@@ -170,21 +195,22 @@ export class VersionReader {
     if (found !== null) return found;
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes); // since the stream was asked
     this.#lastEndBytes = endBytes;
-    return [await this.#file.readAt(offsetBytes, endBytes - offsetBytes)];
+    return this.#file.payloadsAt(offsetBytes, endBytes - offsetBytes);
   }
 
-  async #readKept(offsetBytes: number, lengthBytes: number): Promise<readonly Uint8Array[]> {
-    return this.#kept === null ? [] : [await this.#kept.read(offsetBytes, lengthBytes)];
+  async #readKept(offsetBytes: number, lengthBytes: number): Promise<readonly Payload[]> {
+    return this.#kept === null ? [] : [Payload.of(await this.#kept.read(offsetBytes, lengthBytes))];
   }
 
   /** Null when the stream does not have the bytes, or has failed. */
-  async #readStream(offsetBytes: number, endBytes: number): Promise<readonly Uint8Array[] | null> {
+  async #readStream(offsetBytes: number, endBytes: number): Promise<readonly Payload[] | null> {
     const stream = this.#stream;
     if (stream?.covers(offsetBytes) !== true) return null;
     try {
       return await stream.read(offsetBytes, endBytes);
     } catch {
       // The read by itself that follows asks all workers, and reports what is wrong.
+      stream.close();
       if (this.#stream === stream) this.#stream = null;
       return null;
     }
@@ -193,6 +219,8 @@ export class VersionReader {
   dropBuffer(): void {
     this.#stream?.close();
     this.#stream = null;
+    // After the reads that wait for it.
+    this.#whole?.then(releaseAll, () => undefined);
     this.#whole = null;
     this.#budget.release(this);
   }

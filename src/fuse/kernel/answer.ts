@@ -22,6 +22,7 @@ import { type LockRange, TO_END } from "../../common/file_lock.ts";
 import type { Instant } from "../../common/posix.ts";
 import {
   INIT_FLAG,
+  INIT_FLAG_2,
   LOCK_TYPES,
   NOTIFY_INVAL_INODE,
   NOTIFY_RESEND,
@@ -74,9 +75,12 @@ const PREFERRED_BLOCK_BYTES = TRANSFER_BYTES_MAX;
 const LARGE_FILE_BLOCK_BYTES = 128 * 1024;
 const STATISTICS_BLOCK_BYTES = 4096;
 
-/** Requests that the kernel sends ahead, such as readahead, before it waits for answers. */
-const BACKGROUND_MAX = 64;
-const CONGESTED_AT = 48;
+/**
+ * Requests that the kernel sends ahead, such as readahead, before it waits for answers. All files
+ * share them, so reads that wait for a slow store must not use them up.
+ */
+const BACKGROUND_MAX = 4096;
+const CONGESTED_AT = 3072;
 
 function writeU64(into: Buffer, value: number, at: number): void {
   into.writeUInt32LE(value % 2 ** 32, at);
@@ -227,19 +231,24 @@ export function statisticsAnswer(
   return into;
 }
 
-/** To INIT: the protocol that both speak from now on. */
-export function initAnswer(unique: number, readaheadBytes: number): Buffer {
+/**
+ * To INIT: the protocol that both speak from now on.
+ * @param streams allows asynchronous direct I/O. No signal ends the kernel's wait for that.
+ */
+export function initAnswer(unique: number, readaheadBytes: number, streams = false): Buffer {
   const into = message(unique, 64);
   const flags =
     INIT_FLAG.ASYNC_READ |
     INIT_FLAG.ATOMIC_O_TRUNC |
     INIT_FLAG.BIG_WRITES |
     INIT_FLAG.DO_READDIRPLUS |
+    (streams ? INIT_FLAG.ASYNC_DIO : 0) |
     INIT_FLAG.PARALLEL_DIROPS |
     INIT_FLAG.MAX_PAGES |
     INIT_FLAG.POSIX_LOCKS |
     INIT_FLAG.FLOCK_LOCKS |
-    INIT_FLAG.HANDLE_KILLPRIV_V2;
+    INIT_FLAG.HANDLE_KILLPRIV_V2 |
+    INIT_FLAG.INIT_EXT;
   into.writeUInt32LE(PROTOCOL_MAJOR, 16);
   into.writeUInt32LE(PROTOCOL_MINOR, 20);
   into.writeUInt32LE(readaheadBytes, 24);
@@ -249,6 +258,7 @@ export function initAnswer(unique: number, readaheadBytes: number): Buffer {
   into.writeUInt32LE(TRANSFER_BYTES_MAX, 36);
   into.writeUInt32LE(1, 40); // times are exact to the nanosecond
   into.writeUInt16LE(TRANSFER_BYTES_MAX / 4096, 44);
+  into.writeUInt32LE(INIT_FLAG_2.DIRECT_IO_ALLOW_MMAP, 48);
   return into;
 }
 

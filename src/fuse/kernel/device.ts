@@ -10,6 +10,9 @@ import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { codeOf } from "../../common/errors.ts";
 import { TransientMap } from "../../common/transient_map.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
+import type { Task } from "../../data_plane/thread_protocol.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
@@ -50,6 +53,23 @@ const GIVE_UP_AFTER_MS = 1000;
 const RECORD_EVERY = 1024;
 /** Also covers requests that were read and not yet dispatched. */
 const UNRECORDED_MAX = 4 * RECORD_EVERY;
+
+/** Writes an answer. @returns false when nobody waits for it */
+export const WRITE_ANSWER: Task<[number, Uint8Array, readonly Payload[]], boolean> = {
+  name: "writeAnswer",
+  run: (_, descriptor, header, pieces) => writeAnswer(descriptor, header, pieces),
+};
+
+function writeAnswer(descriptor: number, header: Uint8Array, pieces: readonly Payload[]): boolean {
+  try {
+    if (pieces.length === 0) writeSync(descriptor, header);
+    else writevSync(descriptor, [header, ...pieces.map(({ bytes }) => bytes)]);
+    return true;
+  } catch (error) {
+    if (!NOBODY_WAITS.has(codeOf(error))) throw error;
+    return false;
+  }
+}
 
 export type RequestHandler = {
   /** Must copy data of a request that it keeps after it has returned. */
@@ -217,24 +237,22 @@ export class FuseDevice implements KernelCache {
   /**
    * Sends an answer. The kernel copies it at once into the memory of the process that waits.
    * @param pieces of the body, after the header
-   * @returns false when nobody waits for it any more
+   * @returns false when nobody waits for it any more. Long answers do not tell: a data thread
+   * writes them
    */
-  send(unique: number, header: Uint8Array, pieces: readonly Uint8Array[] = []): boolean {
+  send(unique: number, header: Uint8Array, pieces: readonly Payload[] = []): boolean {
     this.#pending.delete(unique);
     if (!this.#isOpen) return false;
     this.#recorder.flush();
-    return this.#write(header, pieces);
+    const isShared = pieces.length > 0 && pieces.every((piece) => piece.isShared);
+    const thread = isShared && dataPlane().threadFor({ isShared, length: lengthOfAll(pieces) });
+    if (!thread) return writeAnswer(this.#descriptor, header, pieces);
+    thread.post(WRITE_ANSWER, this.#descriptor, header, pieces);
+    return true;
   }
 
-  #write(header: Uint8Array, pieces: readonly Uint8Array[] = []): boolean {
-    try {
-      if (pieces.length === 0) writeSync(this.#descriptor, header);
-      else writevSync(this.#descriptor, [header, ...pieces]);
-      return true;
-    } catch (error) {
-      if (!NOBODY_WAITS.has(codeOf(error))) throw error;
-      return false;
-    }
+  #write(message: Uint8Array): boolean {
+    return writeAnswer(this.#descriptor, message, []);
   }
 }
 

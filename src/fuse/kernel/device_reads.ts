@@ -8,29 +8,33 @@
  */
 import { Socket, type SocketConstructorOpts } from "node:net";
 import { invariant } from "../../common/invariant.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
+import { newPipe } from "../../world/handles.ts";
 import { REQUEST_BYTES_MAX } from "./protocol.ts";
 
-type Pipe = { open(descriptor: number): number; setBlocking(isBlocking: boolean): number };
-type PipeClass = new (type: number) => Pipe;
-const PLAIN_PIPE = 0;
-
-function pipeClass(): PipeClass {
-  const probe = new Socket().on("error", () => {}).connect("/dev/null");
-  const { _handle } = probe as unknown as { _handle: object };
-  probe.destroy();
-  return _handle.constructor as PipeClass;
-}
-
 /**
- * @param onMessage gets one whole request, in memory that the next one reuses
+ * @param onMessage gets one whole request, in memory that is reused unless the pool keeps it
  * @returns a stream that closes the descriptor when a read fails, as at the end of the mount
  */
 export function readDevice(descriptor: number, onMessage: (message: Buffer) => void): Socket {
-  const handle = new (pipeClass())(PLAIN_PIPE);
+  const handle = newPipe("plain");
   invariant(handle.open(descriptor) === 0, "a pipe takes any open descriptor");
-  const buffer = Buffer.allocUnsafeSlow(REQUEST_BYTES_MAX);
-  const callback = (lengthBytes: number) => {
-    onMessage(buffer.subarray(0, lengthBytes));
+  // Data threads may still have answers for this descriptor, whose number would be used again.
+  const close = handle.close.bind(handle);
+  handle.close = (done) =>
+    void dataPlane()
+      .settled()
+      .then(() => close(done));
+  const reused = Buffer.allocUnsafeSlow(REQUEST_BYTES_MAX);
+  /** After a write of a whole chunk, another is likely. Its bytes then need no copy. */
+  let pooled: Payload | null = null;
+  const buffer = () => pooled?.bytes ?? reused;
+  const callback = (lengthBytes: number, into: Buffer) => {
+    using _ = pooled;
+    pooled = lengthBytes > CHUNK_BYTES ? dataPlane().pool.allocate(REQUEST_BYTES_MAX) : null;
+    onMessage(into.subarray(0, lengthBytes));
     return true;
   };
   // The next process shares the descriptor's mode, and may be of a release that reads in threads.

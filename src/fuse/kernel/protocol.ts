@@ -62,6 +62,8 @@ export const INIT_FLAG = {
   BIG_WRITES: 1 << 5,
   FLOCK_LOCKS: 1 << 10,
   DO_READDIRPLUS: 1 << 13,
+  /** The parts of a direct read or write are sent at once. */
+  ASYNC_DIO: 1 << 15,
   PARALLEL_DIROPS: 1 << 18,
   MAX_PAGES: 1 << 22,
   /**
@@ -69,6 +71,14 @@ export const INIT_FLAG = {
    * the capabilities of a file before each write.
    */
   HANDLE_KILLPRIV_V2: 1 << 28,
+  /** There is a second word of flags. */
+  INIT_EXT: 1 << 30,
+} as const;
+
+/** The second word. Older kernels ignore it. */
+export const INIT_FLAG_2 = {
+  /** Since Linux 6.6: files that are open for direct I/O can have shared mappings. */
+  DIRECT_IO_ALLOW_MMAP: 1 << 4,
 } as const;
 
 /** Flags of a WRITE. */

@@ -6,6 +6,7 @@
 import { posix } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { BoundedMap } from "../../common/bounded_map.ts";
+import { lengthOfAll } from "../../data_plane/payload.ts";
 import { callTracer } from "../../rpc/call_trace.ts";
 import { processOf } from "../host/processes.ts";
 import type { FuseRequest } from "../kernel/request.ts";
@@ -21,9 +22,9 @@ type Files = Pick<MountedFiles, "answer" | "pathOf">;
 function resultOf({ operation }: FuseRequest, { header, pieces = [] }: Answer) {
   const status = new DataView(header.buffer, header.byteOffset).getInt32(4, true);
   if (status < 0) return { bytes: 0, error: getSystemErrorName(status) };
-  const data =
+  const data: readonly { readonly length: number }[] =
     operation.kind === "write" ? [operation.data] : operation.kind === "read" ? pieces : [];
-  return { bytes: data.reduce((sum, { length }) => sum + length, 0), error: null };
+  return { bytes: lengthOfAll(data), error: null };
 }
 
 export class Profiler {

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import * as zlib from "node:zlib";
-import { openKernels } from "../../kernels/load.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { S3Error } from "../errors.ts";
 import { type HashName, isHashName } from "./body_hashes.ts";
 import { Crc64 } from "./crc64.ts";
@@ -43,14 +43,7 @@ function crc(next: (bytes: Uint8Array, before: number) => number): () => Digest 
   };
 }
 
-/** The least that the kernel takes. */
-const ARENA_BYTES = 64 * 1024;
-const kernels = { current: null as ReturnType<typeof openKernels> | null };
-
-function crc32c(bytes: Uint8Array, before: number): number {
-  kernels.current ??= openKernels({ flavour: "wasm", arenaBytes: ARENA_BYTES });
-  return kernels.current.crc32c(bytes, before);
-}
+const crc32c = (bytes: Uint8Array, before: number) => dataPlane().kernel.crc32c(bytes, before);
 
 /** For the first releases of Node.js 20, which have no CRC-32. */
 function slowCrc32(bytes: Uint8Array, before: number): number {

@@ -37,6 +37,11 @@ import { requireSafe } from "../../conf/property_support.ts";
 import { dialTls } from "../../conf/security_keys.ts";
 import { UserKeys } from "../../conf/user_keys.ts";
 import { ZooKeeperKeys } from "../../conf/zookeeper_keys.ts";
+import {
+  CLIENT_BUDGET_BYTES,
+  openDataPlane,
+  useDataPlane,
+} from "../../data_plane/current_plane.ts";
 import { isLoopbackAddress } from "../../world/addresses.ts";
 import type { Console } from "./console.ts";
 import { credentialsFor, loginOf } from "./credentials.ts";
@@ -154,6 +159,13 @@ export class Session {
     }
     this.#tellWarnings(loaded, isLocal(loaded));
     this.#loaded = loaded;
+    const { configuration } = loaded;
+    useDataPlane(() =>
+      openDataPlane({
+        flavour: configuration.get(CommonKeys.rockpoolCore),
+        budgetBytes: configuration.get(CommonKeys.bufferMemory) ?? CLIENT_BUDGET_BYTES,
+      }),
+    );
     return loaded;
   }
 

@@ -23,7 +23,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
 import { forEachOf } from "../attempts.ts";
 import { formerEtagsOf, withEtag } from "../s3/former_etags.ts";
-import type { ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
+import type { NewPart, ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
 import { LEASED, rangeIgnored, S3Error, versionChanged } from "../s3/s3_errors.ts";
 import { exists, folderOf, IN_THE_WAY } from "../s3/s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "../s3/s3_listing.ts";
@@ -31,6 +31,7 @@ import { removeOneVersion } from "../s3/s3_removal.ts";
 import { requireOriginal } from "../s3/s3_repeats.ts";
 import { type BucketTraits, TRAITS } from "../s3/s3_traits.ts";
 import type { Original, Replaces, S3Object } from "../s3/s3_types.ts";
+import { flatBytesOf } from "../s3/upload_body.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { type AzureAccount, AzureClient, type Retry } from "./azure_client.ts";
@@ -470,15 +471,11 @@ export class AzureBucket implements ObjectBucket {
     return randomBytes(12).toString("hex");
   }
 
-  async uploadPart(
-    key: string,
-    part: { readonly uploadId: string; readonly number: number; readonly bytes: Uint8Array },
-    signal: AbortSignal,
-  ): Promise<S3Part> {
+  async uploadPart(key: string, part: NewPart, signal: AbortSignal): Promise<S3Part> {
     const name = `${part.uploadId}${String(part.number).padStart(6, "0")}`;
     const blockid = Buffer.from(name).toString("base64");
     await this.#call(`write ${this.#at(key)}`, key, (blob) =>
-      blob.stageBlock(blockid, part.bytes, part.bytes.length, { abortSignal: signal }),
+      blob.stageBlock(blockid, flatBytesOf(part.bytes), part.bytes.length, { abortSignal: signal }),
     );
     return { number: part.number, etag: blockid };
   }

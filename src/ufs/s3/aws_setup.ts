@@ -6,7 +6,6 @@
 import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
-import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import { type DefaultProviderInit, defaultProvider } from "@aws-sdk/credential-provider-node";
 import { externalDataInterceptor, parseKnownFiles } from "@smithy/core/config";
 import { forSdk, hasProfile, sdkProfileName } from "./aws_files.ts";
@@ -79,15 +78,14 @@ export async function overlookedEndpoint(): Promise<string | null> {
 }
 
 /**
- * The bundle's CAs and those that Node trusts anyway; undefined without a bundle. A file that
+ * The bundle's CAs, with those of NODE_EXTRA_CA_CERTS; none without a bundle. A file that
  * cannot be read adds none, which shows as an untrusted certificate where it matters.
  */
-export async function awsTrust(): Promise<SecureContext | undefined> {
+export async function awsExtraCas(): Promise<string[]> {
   const { caBundle } = await awsProfile();
   const extra = variable("NODE_EXTRA_CA_CERTS");
-  if (caBundle === null || caBundle === extra) return undefined;
-  const own = await Promise.all([read(caBundle), read(extra)]);
-  return createSecureContext({ ca: [...rootCertificates, ...own] });
+  if (caBundle === null || caBundle === extra) return [];
+  return Promise.all([read(caBundle), read(extra)]);
 }
 
 function versionOf(file: string): string {

@@ -56,7 +56,7 @@ export function accessConfig(options: S3Options): S3ClientConfig {
     socketAcquisitionWarningTimeout: 2 ** 30,
     ...s3Agents(options.socketsMax ?? SOCKETS_MAX, {
       proxy: options.proxy,
-      secureContext: dialect === null && !isPlain ? await (await setup()).awsTrust() : undefined,
+      extraCas: dialect === null && !isPlain ? await (await setup()).awsExtraCas() : [],
     }),
   });
   const asksForPaths = async () => (await (await setup()).awsProfile()).addressingStyle === "path";

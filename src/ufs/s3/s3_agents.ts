@@ -5,10 +5,11 @@
  * @module
  */
 import type { Agent as HttpAgent } from "node:http";
-import { isIP, type OnReadOpts } from "node:net";
-import type { SecureContext } from "node:tls";
-import { PlainAgent, SecureAgent } from "../http_agents.ts";
+import type { AgentOptions, RequestOptions } from "node:https";
+import { isIP, type OnReadOpts, type Socket } from "node:net";
+import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
+import { connectOnThread, trusting } from "../store_sockets.ts";
 
 /** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
 export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
@@ -26,18 +27,42 @@ export function directConnector(agent: HttpAgent, host: string, port: number | u
 type Route = {
   /** Left out: that of the environment, if any. */
   readonly proxy?: HttpProxy | undefined;
-  /** Left out: the CAs that Node trusts. */
-  readonly secureContext?: SecureContext | undefined;
+  /** Trusted besides those of Node. */
+  readonly extraCas?: readonly string[];
 };
 
-export function s3Agents(maxSockets: number, { proxy, secureContext }: Route = {}) {
-  const options = { keepAlive: true, maxSockets, ...(secureContext && { secureContext }) };
+type Dialed = RequestOptions & { readonly onread?: OnReadOpts };
+
+class ThreadedPlainAgent extends PlainAgent {
+  override createConnection(options: Dialed): Socket {
+    const address = { ...targetOf(options), tls: null };
+    return connectOnThread(address, options.onread) ?? super.createConnection(options);
+  }
+}
+
+class ThreadedSecureAgent extends SecureAgent {
+  readonly #extraCas: readonly string[];
+
+  constructor(options: AgentOptions, extraCas: readonly string[]) {
+    super(options);
+    this.#extraCas = extraCas;
+  }
+
+  override createConnection(options: Dialed): Socket {
+    const tls = { servername: options.servername ?? "", extraCas: this.#extraCas };
+    const address = { ...targetOf(options), tls };
+    return connectOnThread(address, options.onread) ?? super.createConnection(options);
+  }
+}
+
+export function s3Agents(maxSockets: number, { proxy, extraCas = [] }: Route = {}) {
+  const options = { keepAlive: true, maxSockets, ...trusting(extraCas) };
   const routed = (scheme: "http" | "https", direct: HttpAgent): HttpAgent => {
     const chosen = proxy ?? proxyOfEnvironment(scheme, process.env);
     return chosen === null ? direct : new ProxyRouter(scheme, chosen, direct, options);
   };
   return {
-    httpAgent: routed("http", new PlainAgent(options)),
-    httpsAgent: routed("https", new SecureAgent(options)),
+    httpAgent: routed("http", new ThreadedPlainAgent(options)),
+    httpsAgent: routed("https", new ThreadedSecureAgent(options, extraCas)),
   };
 }

@@ -39,6 +39,7 @@ import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encrypti
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { headerFields, nullIfRefused, withAcceptedHeaders } from "./s3_header_fields.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
+import { BodyIntegrity } from "./s3_integrity.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
@@ -47,8 +48,15 @@ import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import { type BucketTraits, traitsOf } from "./s3_traits.ts";
 import type { Original, Replaces, S3Object, S3Options } from "./s3_types.ts";
+import type { UploadBody } from "./upload_body.ts";
 
 export type S3Part = { readonly number: number; readonly etag: string };
+
+export type NewPart = {
+  readonly uploadId: string;
+  readonly number: number;
+  readonly bytes: Uint8Array | UploadBody;
+};
 
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Omit<
@@ -91,6 +99,7 @@ export class S3Bucket {
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
+  readonly #integrity: BodyIntegrity;
   #knowsCopyConditions = true;
   #knowsRemovalConditions = true;
   /** False once a copy of the same bytes had another etag. */
@@ -105,6 +114,7 @@ export class S3Bucket {
     const { accessKeyId = "", secretAccessKey = "" } = options.credentials ?? {};
     // Only tests have shorter ones. Masking those would make messages unreadable.
     this.#secrets = [secretAccessKey, accessKeyId].filter(({ length }) => length > 3);
+    this.#integrity = new BodyIntegrity((options.dialect ?? null) === null);
     this.#loaded = load(options);
     this.#loaded.catch(() => {}); // thrown by each call
   }
@@ -201,7 +211,9 @@ export class S3Bucket {
   ): Promise<void> {
     const input = { ...this.#key(key), ...this.#sealed(), ...headerFields(headers, this.traits) };
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      client.send(confirmed(new sdk.PutObjectCommand({ ...input, Body: bodyOf(bytes) }), confirm)),
+      this.#integrity.send(bytes, (body, prepared) =>
+        client.send(prepared(confirmed(new sdk.PutObjectCommand({ ...input, ...body }), confirm))),
+      ),
     );
   }
 
@@ -220,17 +232,19 @@ export class S3Bucket {
     abortSignal?: AbortSignal,
   ): Promise<string> {
     const fields = headerFields(headers, this.traits);
+    const input = {
+      ...this.#key(key),
+      ...this.#sealed(),
+      ...conditionOf(replaces),
+      ...fields,
+      Metadata: { ...fields.Metadata, [MAKER]: maker },
+    };
     const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
-      once.send(
-        new sdk.PutObjectCommand({
-          ...this.#key(key),
-          ...this.#sealed(),
-          Body: bodyOf(bytes),
-          ...conditionOf(replaces),
-          ...fields,
-          Metadata: { ...fields.Metadata, [MAKER]: maker },
-        }),
-        abortSignal && { abortSignal },
+      this.#integrity.send(bytes, (body, prepared) =>
+        once.send(
+          prepared(new sdk.PutObjectCommand({ ...input, ...body })),
+          abortSignal && { abortSignal },
+        ),
       ),
     );
     return bare(ETag);
@@ -621,21 +635,18 @@ export class S3Bucket {
   /** @param onEncrypted gets the store's confirmation, which MinIO gives only for parts */
   async uploadPart(
     key: string,
-    part: { readonly uploadId: string; readonly number: number; readonly bytes: Uint8Array },
+    part: NewPart,
     signal: AbortSignal,
     onEncrypted?: (algorithm: string) => void,
   ): Promise<S3Part> {
+    const input = { ...this.#key(key), UploadId: part.uploadId, PartNumber: part.number };
     const { ETag = "", ServerSideEncryption: algorithm } = await this.#call(
       `write ${this.#at(key)}`,
       ({ sdk, client }) =>
-        client.send(
-          new sdk.UploadPartCommand({
-            ...this.#key(key),
-            UploadId: part.uploadId,
-            PartNumber: part.number,
-            Body: bodyOf(part.bytes),
+        this.#integrity.send(part.bytes, (body, prepared) =>
+          client.send(prepared(new sdk.UploadPartCommand({ ...input, ...body })), {
+            abortSignal: signal,
           }),
-          { abortSignal: signal },
         ),
     );
     if (algorithm !== undefined) onEncrypted?.(algorithm);
@@ -730,9 +741,4 @@ function conditionOf(replaces: Replaces) {
 /** Whether a store does not know a call or a condition. Stores use either status for that. */
 export function isUnknownCall(error: unknown): boolean {
   return isRockpoolError(error, "UNIMPLEMENTED") || isRockpoolError(error, "INVALID_ARGUMENT");
-}
-
-/** The same bytes as a Buffer. */
-function bodyOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

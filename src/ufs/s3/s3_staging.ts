@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { ENCRYPTION, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { Staged, StagedObject } from "../../common/staging.ts";
 import { mustResend } from "../../common/staging.ts";
+import { copyOf } from "../../kernels/copy_bytes.ts";
 import type { Publishable, PutOrder } from "../capabilities.ts";
 import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
@@ -43,12 +44,13 @@ export class InlineWriter implements UfsStagingWriter {
     return (await this.#large.reuse?.(prefix)) ?? false;
   }
 
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(bytes: Uint8Array, crcs?: Uint32Array | null): Promise<void> {
     this.#lengthBytes += bytes.length;
     if (this.#large === null && this.#bytesMax !== null && this.#lengthBytes <= this.#bytesMax)
-      return void this.#pieces.push(Buffer.from(bytes));
+      return void this.#pieces.push(copyOf(bytes));
     this.#large ??= await this.#open();
-    for (const piece of [...this.#pieces.splice(0), bytes]) await this.#large.write(piece);
+    for (const piece of this.#pieces.splice(0)) await this.#large.write(piece);
+    await this.#large.write(bytes, crcs);
   }
 
   async finish(): Promise<Staged> {

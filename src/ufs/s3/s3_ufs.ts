@@ -401,7 +401,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       if (isDirect && obsolete !== undefined) writer.failOn(obsolete);
       return {
         reuse: async (prefix) => isDirect && writer.reuse(prefix),
-        write: (bytes) => writer.write(bytes),
+        write: (bytes, crcs) => writer.write(bytes, crcs),
         finish: async () =>
           isDirect
             ? writer.stage()

@@ -13,6 +13,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { StagedUpload } from "../../common/staging.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,
@@ -29,6 +30,7 @@ import { withAcceptedHeaders } from "./s3_header_fields.ts";
 import { folderOf } from "./s3_keys.ts";
 import { ifAbsent, makeOnce, newMaker } from "./s3_making.ts";
 import type { Original } from "./s3_types.ts";
+import { UploadBody } from "./upload_body.ts";
 import type { UploadBudget } from "./upload_budget.ts";
 
 /** Size of the first parts; S3's minimum is 5 MiB. */
@@ -50,7 +52,6 @@ export function partBytesAt(partCount: number): number {
 
 /** Parts of one file that are sent at once. Leaves connections and memory for other files. */
 const IN_FLIGHT_MAX = 12;
-const BUFFER_MIN_BYTES = 64 * 1024;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_PATIENCE_MS = 2000;
 
@@ -84,8 +85,8 @@ export class S3Writer implements UfsWriter {
   readonly #cut = new AbortController();
   readonly #parts: S3Part[] = [];
   #upload: Running | null = null;
-  #buffer: Buffer = Buffer.allocUnsafe(BUFFER_MIN_BYTES);
-  #usedBytes = 0;
+  /** The part that is being filled. */
+  #body = new UploadBody();
   #partCount = 0;
   #failure: { readonly error: unknown } | null = null;
   #isOpen = true;
@@ -122,31 +123,21 @@ export class S3Writer implements UfsWriter {
 
   /** See `UfsStagingWriter.reuse`. After a failure, the written parts replace the copied ones. */
   async reuse(prefix: UfsPrefix): Promise<boolean> {
-    invariant(this.#upload === null && this.#usedBytes === 0, "a prefix comes first");
+    invariant(this.#upload === null && this.#body.length === 0, "a prefix comes first");
     this.#upload = await this.#begin();
     this.#parts.push(...(await copyPrefix(this.#bucket, this.#upload, prefix)));
     this.#partCount = this.#parts.length;
     return this.#partCount > 0;
   }
 
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(bytes: Uint8Array, crcs: Uint32Array | null = null): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
       if (this.#failure !== null) throw this.#failure.error;
-      if (this.#usedBytes === this.#partBytes) await this.#send();
-      const room = Math.min(this.#partBytes - this.#usedBytes, bytes.length - at);
-      this.#grow(this.#usedBytes + room);
-      this.#buffer.set(bytes.subarray(at, at + room), this.#usedBytes);
-      this.#usedBytes += room;
-      at += room;
+      if (this.#body.length === this.#partBytes) await this.#send();
+      using piece = Payload.of(bytes, crcs).slice(at, at + this.#partBytes - this.#body.length);
+      this.#body.add(piece.bytes, piece.crcs);
+      at += piece.length;
     }
-  }
-
-  #grow(neededBytes: number): void {
-    if (neededBytes <= this.#buffer.length) return;
-    const doubled = Math.max(neededBytes, this.#buffer.length * 2);
-    const larger = Buffer.allocUnsafe(Math.min(this.#partBytes, doubled));
-    larger.set(this.#buffer.subarray(0, this.#usedBytes));
-    this.#buffer = larger;
   }
 
   /**
@@ -179,11 +170,9 @@ export class S3Writer implements UfsWriter {
         "Write it in several files",
       );
     this.#partCount += 1;
-    const part = {
-      uploadId,
-      number: this.#partCount,
-      bytes: this.#buffer.subarray(0, this.#usedBytes),
-    };
+    const body = this.#body;
+    const part = { uploadId, number: this.#partCount, bytes: body };
+    this.#body = new UploadBody();
     const sent: Promise<void> = this.#bucket
       .uploadPart(key, part, this.#cut.signal, this.#finish.encryption?.onConfirmed)
       .then(
@@ -192,18 +181,19 @@ export class S3Writer implements UfsWriter {
           this.#failure ??= { error };
         },
       )
-      .finally(() => done.delete(sent));
+      .finally(() => {
+        body.release();
+        done.delete(sent);
+      });
     done.add(sent);
-    while (done.has(sent) && !this.#budget.tryReserve(this.#buffer.length, sent))
-      await Promise.race(done);
-    this.#buffer = Buffer.allocUnsafe(this.#partBytes);
-    this.#usedBytes = 0;
+    while (done.has(sent) && !this.#budget.tryReserve(body.length, sent)) await Promise.race(done);
   }
 
   async commit(): Promise<UfsStatus> {
     this.#isOpen = false;
     try {
-      if (this.#upload === null) await this.#put(this.#buffer.subarray(0, this.#usedBytes));
+      if (this.#upload === null)
+        await this.#put(this.#body.flat()).finally(() => this.#body.release());
       else await this.#complete();
     } catch (error) {
       await this.#abandon().catch(() => {}); // the first error is the one to report
@@ -239,7 +229,7 @@ export class S3Writer implements UfsWriter {
   }
 
   async #sendRest() {
-    if (this.#usedBytes > 0 || this.#partCount === 0) await this.#send();
+    if (this.#body.length > 0 || this.#partCount === 0) await this.#send();
     invariant(this.#upload !== null, "an upload has a part");
     const { key, uploadId, done } = this.#upload;
     await Promise.all(done);
@@ -313,6 +303,7 @@ export class S3Writer implements UfsWriter {
   }
 
   async #abandon(): Promise<void> {
+    this.#body.release();
     if (this.#upload === null) return;
     const { key, uploadId, done } = this.#upload;
     const ended = new AbortController();

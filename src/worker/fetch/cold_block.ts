@@ -6,6 +6,7 @@ import { type BlockId, hasPartialId, sequenceOf } from "../../common/ids.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { BlockAddress, TreePlace } from "../api/worker_api.ts";
+import type { Span } from "./ordered_read.ts";
 import type { Attempt } from "./range_scheduler.ts";
 
 /** Clients name the length of a block, and its page table grows with that. */
@@ -57,16 +58,12 @@ export type Relay = {
 export type FileLayout = { readonly lengthBytes: number; readonly blockBytes: number };
 
 export interface BlockReads {
+  /** Reads from the version of its file that the masters know, up to the end of that file. */
+  read(block: ColdBlock, span: Span, attempt: Attempt): Promise<void>;
   /**
-   * Reads at a position of the block, from the version of its file that the masters know.
-   * @returns bytes read; fewer than asked only at the end of the file
+   * How much the peers of a block deliver within this time, by their recent rate; 0 without any.
    */
-  read(
-    block: ColdBlock,
-    into: Uint8Array,
-    positionBytes: number,
-    attempt: Attempt,
-  ): Promise<number>;
+  peerBytesIn(block: ColdBlock, durationMs: number): number;
   /**
    * A replica from a peer is evicted without asking, so its reader's word is not enough.
    * @throws RockpoolError unless the under store has the block, with this length

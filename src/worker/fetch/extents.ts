@@ -12,10 +12,13 @@
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { TransientMap } from "../../common/transient_map.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload, releaseAll, sliceAll } from "../../data_plane/payload.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import { Latch } from "../../world/waiting.ts";
 import type { Pages } from "../store/partial_blocks.ts";
 import type { BlockReads, ColdBlock } from "./cold_block.ts";
+import type { Span } from "./ordered_read.ts";
 import {
   type FetchedRange,
   type FetchLimits,
@@ -26,18 +29,16 @@ import {
 
 const IDLE_TTL_MS = 30_000;
 
-/** Positions are those of a block. */
-export type Span = { readonly startBytes: number; readonly endBytes: number };
 /** Whole blocks are fetched on request, from a former owner, or after a client's remote read. */
 export type LoadPurpose = "load" | "handover" | "passive";
 export type Purpose = "demand" | "readAhead" | LoadPurpose;
-/** Gets bytes, which are valid until it returns. */
-export type Take<T> = (bytes: Uint8Array, isFromPeer: boolean) => T;
+/** The reader releases the payload. It is empty at the end of the file. */
+export type Fetched = { readonly payload: Payload; readonly isFromPeer: boolean };
 
 type Progress = {
   state: "queued" | "running" | "ended";
   /** The first bytes, while a peer sends them. */
-  bytes: Buffer | null;
+  pieces: readonly Payload[] | null;
   readonly changed: Latch;
 };
 
@@ -129,14 +130,14 @@ export class Extents {
   #fetch(block: ColdBlock, { startBytes, endBytes }: Span, isDemand: boolean) {
     const { relay } = block;
     if (relay !== undefined) relay.requestedBytes = Math.max(relay.requestedBytes, endBytes);
-    const progress: Progress = { state: "queued", bytes: null, changed: new Latch() };
+    const progress: Progress = { state: "queued", pieces: null, changed: new Latch() };
     const request: RangeRequest = {
-      read: (into, attempt) => {
+      read: (attempt) => {
         progress.state = "running";
-        return this.#deps.sources.read(block, into, startBytes, attempt);
+        return this.#deps.sources.read(block, { startBytes, endBytes }, attempt);
       },
-      onProgress: (bytes) => {
-        progress.bytes = bytes;
+      onProgress: (pieces) => {
+        progress.pieces = pieces;
         progress.changed.open();
       },
       ...costOf(block, endBytes - startBytes, isDemand),
@@ -151,7 +152,7 @@ export class Extents {
   }
 
   /** Waits for bytes of an extent. @param isAwaited whether another reader will want them, too */
-  async read<T>(extent: Extent, span: Span, take: Take<T>, isAwaited = false): Promise<T> {
+  async read(extent: Extent, span: Span, isAwaited = false): Promise<Fetched> {
     extent.users++;
     this.#wake(extent);
     extent.request.isDemand = true;
@@ -159,14 +160,17 @@ export class Extents {
     const { progress, startBytes } = extent;
     const [from, to] = [span.startBytes - startBytes, span.endBytes - startBytes];
     try {
-      while (progress.state !== "ended" && (progress.bytes?.length ?? 0) < to) {
+      while (progress.state !== "ended" && lengthOfAll(progress.pieces ?? []) < to) {
         progress.changed.close();
         await progress.changed.wait();
       }
-      const early = progress.state === "ended" ? null : progress.bytes;
-      const range = early === null ? await extent.fetched : { bytes: early, isFromPeer: true };
+      const early = progress.state === "ended" ? null : progress.pieces;
+      const range = early === null ? await extent.fetched : { pieces: early, isFromPeer: true };
       extent.isSpent ||= !isAwaited && span.endBytes >= extent.endBytes;
-      return take(range.bytes.subarray(from, to), range.isFromPeer);
+      const slices = sliceAll(range.pieces, from, to);
+      const payload = dataPlane().pool.join(slices);
+      releaseAll(slices);
+      return { payload, isFromPeer: range.isFromPeer };
     } finally {
       this.#leave(extent);
     }
@@ -189,12 +193,13 @@ export class Extents {
     extent.range = range;
     const { id: blockId, lengthBytes: blockBytes } = block;
     const { startBytes } = extent;
-    const { bytes } = range;
-    if (bytes.length < extent.request.lengthBytes) {
+    const { pieces } = range;
+    const lengthBytes = lengthOfAll(pieces);
+    if (lengthBytes < extent.request.lengthBytes) {
       extent.isSpent = true;
       throw new RockpoolError(
         "DATA_LOSS",
-        `The source of block ${blockId} has at most ${startBytes + bytes.length} of ${blockBytes} bytes`,
+        `The source of block ${blockId} has at most ${startBytes + lengthBytes} of ${blockBytes} bytes`,
         "Reload the file's metadata: it was changed in the under store",
       );
     }
@@ -205,7 +210,7 @@ export class Extents {
     const isLoad = purpose === "load";
     const isExtra = !isVouched && !isLoad;
     await this.#deps.cache(
-      { blockId, blockBytes, startBytes, bytes, isLoad, isExtra },
+      { blockId, blockBytes, startBytes, pieces, isLoad, isExtra },
       block,
       purpose,
     );

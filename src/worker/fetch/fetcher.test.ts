@@ -6,7 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES as MiB, PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES as MiB, PAGE_BYTES } from "../../common/limits.ts";
 import { byOwnership } from "../../common/placement.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
@@ -76,8 +76,9 @@ function clientOf(fixture: Fixture) {
       call.send({ ...request, ...more });
       const first = request.openUfsBlockOptions.offsetInFile + request.offset;
       let at = first;
-      for await (const { chunk } of call.responses) {
-        const data = chunk?.data ?? assert.fail();
+      for await (const response of call.responses) {
+        using payload = response.payload;
+        const data = payload.bytes;
         assert.ok(FILE.subarray(at, at + data.length).equals(data), `bytes at ${at}`);
         at += data.length;
       }

@@ -13,15 +13,9 @@ import type { BlockStore } from "../store/block_store.ts";
 import { NO_SPARE_SPACE } from "../store/eviction/extras_first.ts";
 import type { Pages } from "../store/partial_blocks.ts";
 import type { BlockReads, ColdBlock } from "./cold_block.ts";
-import {
-  type Extent,
-  Extents,
-  type LoadPurpose,
-  type Purpose,
-  type Span,
-  type Take,
-} from "./extents.ts";
-import { bufferBytesOf } from "./range_memory.ts";
+import type { Fetched } from "./extents.ts";
+import { type Extent, Extents, type LoadPurpose, type Purpose } from "./extents.ts";
+import type { Span } from "./ordered_read.ts";
 import type { FetchLimits } from "./range_scheduler.ts";
 import { ReadAhead, type Run } from "./read_ahead.ts";
 
@@ -30,6 +24,8 @@ const MiB = 1024 * 1024;
 const RANGE_BYTES_MAX = 8 * MiB;
 /** A window is cut into so many ranges, as far as their sizes allow. */
 const RANGES_PER_WINDOW = 16;
+/** On a fast link to peers, shorter ranges than it carries in this time only cost CPU. */
+const PEER_RANGE_MS = 40;
 const RANGES_PER_LOAD = 8;
 /** Read-ahead must fit into the part of the cache that is on probation, or it evicts itself. */
 const CACHE_SHARE = 0.1;
@@ -88,8 +84,8 @@ export class Fetcher {
     return pages?.endOf("cached", startBytes, endBytes) ?? startBytes;
   }
 
-  /** Fetches the first bytes of a demand. @param take gets none at the end of the file */
-  read<T>(block: ColdBlock, demand: Demand, take: Take<T>): Promise<T> {
+  /** Fetches the first bytes of a demand. */
+  read(block: ColdBlock, demand: Demand): Promise<Fetched> {
     const { startBytes } = demand;
     const position = block.offsetBytes + startBytes;
     const run =
@@ -104,7 +100,7 @@ export class Fetcher {
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
     if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes);
     const served = { ...demand, endBytes: Math.min(demand.endBytes, extent.endBytes) };
-    const reading = this.#serve(block, extent, served, take);
+    const reading = this.#serve(block, extent, served);
     this.#follow(run, block, served);
     return reading;
   }
@@ -114,7 +110,7 @@ export class Fetcher {
    * @param rangeEndBytes end of its request
    * @throws RockpoolError NOT_FOUND if a child had better ask the owner
    */
-  readForPeer<T>(block: ColdBlock, span: Span, rangeEndBytes: number, take: Take<T>): Promise<T> {
+  readForPeer(block: ColdBlock, span: Span, rangeEndBytes: number): Promise<Fetched> {
     const { startBytes } = span;
     const isForChild = block.relay !== undefined;
     const extent =
@@ -124,7 +120,7 @@ export class Fetcher {
     if (extent === null || (isForChild && extent.progress.state === "queued"))
       throw new RockpoolError("NOT_FOUND", `Block ${block.id} is not being copied to this worker`);
     const served = { startBytes, endBytes: Math.min(span.endBytes, extent.endBytes) };
-    return this.#serve(block, extent, served, take, isForChild);
+    return this.#serve(block, extent, served, isForChild);
   }
 
   /** No range is relayed twice for a child: without space, each would cross the whole chain. */
@@ -138,10 +134,10 @@ export class Fetcher {
     return mayStart ? this.#extents.start(block, range, "demand") : null;
   }
 
-  #serve<T>(block: ColdBlock, extent: Extent, span: Span, take: Take<T>, isAwaited = false) {
+  #serve(block: ColdBlock, extent: Extent, span: Span, isAwaited = false) {
     const noteServed = () => this.#deps.store.noteServed(block.id, span.endBytes - span.startBytes);
     if (block.isCached) void extent.settled.then(noteServed);
-    return this.#extents.read(extent, span, take, isAwaited);
+    return this.#extents.read(extent, span, isAwaited);
   }
 
   /** Whether a read from this position of a block continues one that has needed the store. */
@@ -282,7 +278,7 @@ export class Fetcher {
 
   /** Moves a run past a read, and tops up its window. */
   #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
-    const { limits, store, nextOf, clock } = this.#deps;
+    const { limits, store, nextOf, clock, sources } = this.#deps;
     const fileId = fileIdOfBlock(block.id);
     this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
     const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
@@ -295,10 +291,11 @@ export class Fetcher {
       totalBytes,
       clock.monotonicMs(),
     );
+    const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), windowBytes);
     const plan = {
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
-      rangeBytes: rangeBytesOf(Math.min(wantedBytes, totalBytes)),
+      rangeBytes: Math.max(rangeBytesOf(Math.min(wantedBytes, totalBytes)), promptBytes),
     };
     run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
     let next: ColdBlock | null = block;
@@ -358,5 +355,6 @@ function noteSequential({ relay }: ColdBlock): void {
 
 /** Many short ranges for a short window, since each connection is slow. */
 function rangeBytesOf(windowBytes: number): number {
-  return Math.max(Math.min(windowBytes, MiB), bufferBytesOf(windowBytes / RANGES_PER_WINDOW));
+  const shareBytes = 2 ** Math.ceil(Math.log2(windowBytes / RANGES_PER_WINDOW));
+  return Math.max(Math.min(windowBytes, MiB), shareBytes, PAGE_BYTES);
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Payload } from "../../data_plane/payload.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
 import { type Attempt, RangeScheduler } from "./range_scheduler.ts";
 
@@ -19,17 +20,22 @@ function setUp(memoryBytes: number, concurrency: number) {
     fail(error: Error): void;
   })[] = [];
   const fetch = async (name: string, isDemand = true, mountId = 1n) => {
-    const read = (into: Uint8Array, attempt: Attempt) =>
-      new Promise<number>((resolve, fail) => {
+    const read = (attempt: Attempt) =>
+      new Promise<void>((resolve, fail) => {
         running.push({
           ...attempt,
           name,
           fail,
-          finish: (byte = 0) => resolve(into.fill(byte).length),
+          finish: (byte = 0) => resolve(attempt.add(Payload.of(Buffer.alloc(MiB, byte)), false)),
         });
       });
-    const { bytes, release } = await scheduler.fetch({ mountId, lengthBytes: MiB, isDemand, read });
-    const [first] = bytes;
+    const { pieces, release } = await scheduler.fetch({
+      mountId,
+      lengthBytes: MiB,
+      isDemand,
+      read,
+    });
+    const first = pieces[0]?.bytes[0];
     release();
     return first;
   };

@@ -2,16 +2,20 @@
  * Runs ranged reads within one memory budget, and a concurrency limit for each mount. Relayed
  * ranges have limits of their own, since they wait for the other ranges of other workers.
  *
- * A range gets all its memory before its request is sent, so a connection never waits for a reader.
- * Ranges that a reader waits for go first, and background work leaves half of the connections and a
- * quarter of the memory to them. A mount takes memory only in proportion to what stays free, so one
- * whose store hangs cannot starve the others.
+ * A range reserves all its memory before its request is sent, so a connection never waits for a
+ * reader. Ranges that a reader waits for go first, and background work leaves half of the
+ * connections and a quarter of the memory to them. A mount takes memory only in proportion to what
+ * stays free, so one whose store hangs cannot starve the others.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
+import { PAGE_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload, releaseAll } from "../../data_plane/payload.ts";
+import { pageCountOf } from "../../kernels/block_kernel.ts";
 import type { Timer, World } from "../../world/ports.ts";
-import { bufferBytesOf, RangeMemory } from "./range_memory.ts";
 import { StoreLoad } from "./store_load.ts";
 
 /** A mount's running ranges take at most this many times the free memory. */
@@ -23,8 +27,8 @@ const MOUNTS_MAX = 1024;
 export type Attempt = {
   readonly signal: AbortSignal;
   readonly onThrottled: () => void;
-  /** Reports that so many of the range's first bytes have arrived from peers. */
-  readonly onPeerBytes: (count: number) => void;
+  /** Adds the next bytes of the range, and takes over the reference. */
+  readonly add: (piece: Payload, isFromPeer: boolean) => void;
 };
 
 export type RangeCost = {
@@ -36,14 +40,14 @@ export type RangeCost = {
 };
 
 export type RangeRequest = RangeCost & {
-  /** May run twice at a time. @returns bytes read; fewer only at the end of the file */
-  read(into: Uint8Array, attempt: Attempt): Promise<number>;
-  /** Gets the bytes that peers have sent so far, and null when these are no longer valid. */
-  onProgress?(bytes: Buffer | null): void;
+  /** May run twice at a time. It adds fewer bytes only at the end of the file. */
+  read(attempt: Attempt): Promise<void>;
+  /** Gets the pieces that peers have sent so far, and null when these are no longer valid. */
+  onProgress?(pieces: readonly Payload[] | null): void;
 };
 
 export type FetchedRange = {
-  readonly bytes: Buffer;
+  readonly pieces: readonly Payload[];
   readonly isFromPeer: boolean;
   release(): void;
 };
@@ -59,10 +63,12 @@ type Job = {
   hedge: Timer | null;
 };
 
+const chargeOf = (lengthBytes: number) => pageCountOf(lengthBytes) * PAGE_BYTES;
 const stopped = () => new RockpoolError("CANCELLED", "The worker stops");
 
 export class RangeScheduler {
-  readonly #memory: RangeMemory;
+  readonly #budgetBytes: number;
+  #freeBytes: number;
   readonly #concurrency: number;
   readonly #world: Pick<World, "clock" | "timers">;
   readonly #reclaim: (ageMinMs: number) => boolean;
@@ -79,7 +85,8 @@ export class RangeScheduler {
     world: Pick<World, "clock" | "timers">,
     reclaim: (ageMinMs: number) => boolean,
   ) {
-    this.#memory = new RangeMemory(limits.memoryBytes);
+    this.#budgetBytes = limits.memoryBytes;
+    this.#freeBytes = limits.memoryBytes;
     this.#concurrency = limits.concurrency;
     this.#world = world;
     this.#reclaim = reclaim;
@@ -90,16 +97,14 @@ export class RangeScheduler {
     const { lengthBytes, isDemand } = cost;
     const { runningCount, runningBytes, limit } = this.#loadOf(cost);
     if (runningCount >= (isDemand ? limit : limit / 2)) return false;
+    if (!isDemand && runningCount > 0 && !dataPlane().pool.hasSpare(lengthBytes)) return false;
     const reserveBytes =
       isDemand || runningCount === 0
         ? runningBytes / SHARE.demand
-        : Math.max(runningBytes / SHARE.background, this.#memory.budgetBytes / 4);
+        : Math.max(runningBytes / SHARE.background, this.#budgetBytes / 4);
     // Relayed ranges wait for the other ranges of peers, which must always get memory.
-    const forPeersBytes = cost.isRelayed === true ? this.#memory.budgetBytes / 8 : 0;
-    while (
-      this.#memory.freeBytes <
-      Math.max(reserveBytes, forPeersBytes) + bufferBytesOf(lengthBytes)
-    )
+    const forPeersBytes = cost.isRelayed === true ? this.#budgetBytes / 8 : 0;
+    while (this.#freeBytes < Math.max(reserveBytes, forPeersBytes) + chargeOf(lengthBytes))
       if (!this.#reclaim(isDemand ? 0 : ABANDONED_MS)) return false;
     return true;
   }
@@ -155,41 +160,43 @@ export class RangeScheduler {
     const { signal } = aborter;
     const { clock } = this.#world;
     const load = this.#loadOf(request);
-    const buffer = this.#memory.take(request.lengthBytes);
+    const chargeBytes = chargeOf(request.lengthBytes);
+    invariant(chargeBytes <= this.#freeBytes, "fetched ranges stay within their budget");
+    this.#freeBytes -= chargeBytes;
     const begunMs = clock.monotonicMs();
     const onThrottled = () => load.noteThrottled(begunMs, clock.monotonicMs());
     let peerBytes = 0;
-    const onPeerBytes = (count: number) => {
-      peerBytes = count;
+    const pieces: Payload[] = [];
+    const add: Attempt["add"] = (piece, isFromPeer) => {
+      pieces.push(piece);
+      if (!isFromPeer) return;
+      peerBytes += piece.length;
       job.hedge?.cancel();
-      request.onProgress?.(buffer.subarray(0, count));
+      request.onProgress?.(pieces);
     };
     const release = () => {
       request.onProgress?.(null);
-      this.#memory.release(buffer);
+      releaseAll(pieces);
+      this.#freeBytes += chargeBytes;
       queueMicrotask(() => this.dispatch());
     };
     job.attempts.add(aborter);
     load.runningCount++;
-    load.runningBytes += buffer.length;
+    load.runningBytes += chargeBytes;
     try {
-      const count = await request.read(buffer.subarray(0, request.lengthBytes), {
-        signal,
-        onThrottled,
-        onPeerBytes,
-      });
+      await request.read({ signal, onThrottled, add });
       signal.throwIfAborted();
       job.attempts.delete(aborter);
-      load.noteSuccess(count, clock.monotonicMs() - begunMs);
+      load.noteSuccess(lengthOfAll(pieces), clock.monotonicMs() - begunMs);
       const isFromPeer = peerBytes === request.lengthBytes;
-      this.#end(job).resolve({ bytes: buffer.subarray(0, count), isFromPeer, release });
+      this.#end(job).resolve({ pieces, isFromPeer, release });
     } catch (error) {
       release();
       job.attempts.delete(aborter);
       if (job.attempts.size === 0) this.#end(job).reject(error);
     } finally {
       load.runningCount--;
-      load.runningBytes -= buffer.length;
+      load.runningBytes -= chargeBytes;
       this.dispatch();
     }
   }

@@ -12,13 +12,13 @@ import {
 import { join } from "node:path";
 import { test } from "node:test";
 import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 
 const id = (container: number) => blockIdOf(BigInt(container), 0);
-const LENGTH_BYTES = SLOT_BYTES + 70_000;
+const LENGTH_BYTES = CHUNK_BYTES + 70_000;
 const bytesOf = (container: number, lengthBytes = LENGTH_BYTES) => {
   const seed = createHash("sha256").update(`${container}`).digest();
   return Buffer.alloc(lengthBytes, seed);
@@ -81,7 +81,7 @@ test("blocks that Alluxio left are served at once, and get checksums; others are
     assert.equal(fixture.worker.status().blockCount, 2);
     // From now on damage is noticed.
     const damaged = bytesOf(1);
-    damaged[SLOT_BYTES + 9] = 0;
+    damaged[CHUNK_BYTES + 9] = 0;
     writeFileSync(join(blocksFolder, `${id(1)}`), damaged);
     await fixture.startWorker();
     await assert.rejects(read(fixture.channel, 1), { status: "DATA_LOSS" });

@@ -3,18 +3,20 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { BlockId } from "../../common/ids.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
-import type { CallOptions, Credentials, RpcChannel } from "../../rpc/channel.ts";
-import { openChannel } from "../../rpc/channel.ts";
+import { BlockChunks } from "../../rpc/block_chunks.ts";
+import type { CallOptions, Credentials } from "../../rpc/channel.ts";
+import { ChannelSet } from "../../rpc/channel_set.ts";
+import type { ReadMessageInit } from "../../rpc/read_messages.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
 import type { MethodShape } from "../../rpc/service.ts";
-import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
-import type { Timers } from "../../world/ports.ts";
+import { CHECK_MS, WorkerLiveness } from "../../rpc/worker_liveness.ts";
 import { VIA_WORKER } from "../api/usage_meter.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
+import type { Pieces, Span } from "../fetch/ordered_read.ts";
 
 /** The read fails when the other worker sends nothing for this long. */
 const SILENCE_MS = 30_000;
@@ -28,65 +30,86 @@ const KEEPALIVE = {
 };
 /** More than for a client, which keeps its stream open: here a mistake costs a second fetch. */
 const MISSED_CHECKS_MAX = 6;
-const WINDOW_BYTES = 4 * SLOT_BYTES;
+const WINDOW_BYTES = 4 * CHUNK_BYTES;
+
+export type PeerReadOptions = {
+  /** Further fields of the request. */
+  readonly request?: ReadMessageInit;
+  readonly signal?: AbortSignal;
+  /**
+   * For a reader with other sources. The read then fails when this returns true, or as soon as the
+   * worker does not answer pings.
+   */
+  readonly isLeft?: () => boolean;
+};
 
 export const peerKey = ({ host, port }: BlockAddress) => `${host}:${port}`;
 
+const silent = (peer: BlockAddress) =>
+  new RockpoolError("UNAVAILABLE", `Worker ${peerKey(peer)} does not answer`);
+
 export class Peers {
   readonly #auth: Credentials;
-  readonly #timers: Timers;
   /** Connections by address, idle and busy; the first was used longest ago. */
-  readonly #channels = new Map<string, { readonly channel: RpcChannel; users: number }>();
+  readonly #channels = new Map<string, { readonly channels: ChannelSet; users: number }>();
   readonly #liveness = new WorkerLiveness(
     peerKey,
-    async (peer) => this.#channelTo(peer, "control").channel.ping(),
+    async (peer) => this.#channelTo(peer, "control").channels.pick().ping(),
     MISSED_CHECKS_MAX,
   );
   #isClosed = false;
 
-  constructor(auth: Credentials, timers: Timers) {
+  constructor(auth: Credentials) {
     this.#auth = auth.kind === "simple" ? { ...auth, via: VIA_WORKER } : auth;
-    this.#timers = timers;
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const { channel } of this.#channels.values()) channel.close();
+    for (const { channels } of this.#channels.values()) channels.close();
     this.#channels.clear();
   }
 
-  /**
-   * For a reader with other sources: fails as soon as the worker does not answer pings.
-   * @param take gets the bytes in order, and is not called after a failure
-   * @param isLeft asked while it lasts; true fails it, too
-   */
-  async readRange(
-    source: BlockAddress,
-    request: ChunksOptions["request"],
-    take: (bytes: Uint8Array) => void,
-    signal: AbortSignal,
-    isLeft?: () => boolean,
-  ): Promise<void> {
+  /** Fails as `BlockChunks` does, and when the other worker sends nothing for long. */
+  async *read(
+    peer: BlockAddress,
+    blockId: BlockId,
+    span: Span,
+    options: PeerReadOptions = {},
+  ): Pieces {
+    const { signal, isLeft } = options;
+    const range = { blockId, offset: span.startBytes, length: span.endBytes - span.startBytes };
+    if (range.length === 0) return;
+    if (isLeft !== undefined && this.#liveness.isSilent(peer)) throw silent(peer);
+    const entry = this.#channelTo(peer, "blocks");
     const call = new AbortController();
     const cancel = () => call.abort();
-    signal.addEventListener("abort", cancel);
+    const opening = entry.channels.pick().bidi(readBlockCall, { signal: call.signal });
+    const request = Object.assign({ chunkSize: CHUNK_BYTES }, options.request, range);
+    const chunks = new BlockChunks(opening, request, peerKey(peer));
+    /** Null while the consumer has a piece. */
+    let waitedMs: number | null = 0;
+    const watch = setInterval(() => {
+      if (waitedMs === null) return;
+      waitedMs += CHECK_MS;
+      const isGivenUp = isLeft !== undefined && (isLeft() || this.#liveness.check(peer));
+      if (isGivenUp || waitedMs >= SILENCE_MS) call.abort(silent(peer));
+    }, CHECK_MS);
+    signal?.addEventListener("abort", cancel);
+    entry.users++;
     try {
-      await this.#unlessSilent(
-        source,
-        async () => {
-          for await (const bytes of this.chunks(source, request, call.signal)) {
-            call.signal.throwIfAborted();
-            this.#liveness.noteHeard(source);
-            take(bytes);
-          }
-        },
-        isLeft,
-      );
+      for (let piece = await chunks.next(); piece !== null; piece = await chunks.next()) {
+        this.#liveness.noteHeard(peer);
+        waitedMs = null;
+        yield piece;
+        waitedMs = 0;
+      }
     } catch (error) {
-      cancel();
-      throw error;
+      throw isRockpoolError(call.signal.reason) ? call.signal.reason : error;
     } finally {
-      signal.removeEventListener("abort", cancel);
+      entry.users--;
+      signal?.removeEventListener("abort", cancel);
+      clearInterval(watch);
+      chunks.close();
     }
   }
 
@@ -97,9 +120,11 @@ export class Peers {
     options: CallOptions,
   ): Promise<S> {
     const entry = this.#channelTo(peer, "control");
+    if (this.#liveness.isSilent(peer)) throw silent(peer);
     entry.users++;
     try {
-      return await this.#unlessSilent(peer, () => entry.channel.unary(method, request, options));
+      const answer = entry.channels.pick().unary(method, request, options);
+      return await this.#liveness.unlessSilent(peer, answer);
     } finally {
       entry.users--;
     }
@@ -107,41 +132,8 @@ export class Peers {
 
   /** Fetches filler, also from a worker that seems silent. */
   probe(peer: BlockAddress, length: number, deadlineMs: number): Promise<object> {
-    const { channel } = this.#channelTo(peer, "probes");
+    const channel = this.#channelTo(peer, "probes").channels.pick();
     return channel.unary(WorkerPeers.methods.Probe, { length }, { deadlineMs });
-  }
-
-  #unlessSilent<T>(peer: BlockAddress, work: () => Promise<T>, isLeft = () => false): Promise<T> {
-    const liveness = this.#liveness;
-    if (!liveness.isSilent(peer))
-      return liveness.unlessLeft(peer, work(), () => isLeft() || liveness.check(peer));
-    throw new RockpoolError("UNAVAILABLE", `Worker ${peerKey(peer)} does not answer`);
-  }
-
-  /** The bytes of a request in order. Fails when the other worker is silent for long. */
-  async *chunks(
-    source: BlockAddress,
-    request: ChunksOptions["request"],
-    signal?: AbortSignal,
-  ): AsyncGenerator<Uint8Array, void> {
-    if (request.length === 0) return;
-    const entry = this.#channelTo(source, "blocks");
-    const { channel } = entry;
-    entry.users++;
-    try {
-      const call = await channel.bidi(readBlockCall, { signal });
-      const patiently = async <T>(answer: Promise<T>): Promise<T> => {
-        const watch = this.#timers.after(SILENCE_MS, call.cancel);
-        return answer.finally(() => watch.cancel());
-      };
-      yield* blockChunks(call, {
-        request: { chunkSize: SLOT_BYTES, ...request },
-        from: channel.address,
-        patiently,
-      });
-    } finally {
-      entry.users--;
-    }
   }
 
   /** Pings and short calls have their own connection, where they do not queue behind blocks. */
@@ -151,7 +143,7 @@ export class Peers {
     const known = this.#channels.get(key);
     if (known !== undefined) this.#channels.delete(key);
     const entry = known ?? {
-      channel: openChannel({
+      channels: new ChannelSet({
         host,
         port,
         auth: this.#auth,
@@ -161,11 +153,11 @@ export class Peers {
       users: 0,
     };
     this.#channels.set(key, entry);
-    for (const [other, { channel, users }] of this.#channels) {
+    for (const [other, { channels, users }] of this.#channels) {
       if (this.#channels.size <= CHANNELS_MAX) break;
       if (users > 0 || other === key) continue;
       this.#channels.delete(other);
-      channel.close();
+      channels.close();
     }
     return entry;
   }

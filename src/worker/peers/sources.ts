@@ -1,27 +1,37 @@
 /**
- * Reads a range for the fetcher from the sources of its block (router.ts). When one fails, the next
- * one continues at the same byte.
+ * The sources of a range for the fetcher: the peers that its block's route names (router.ts), and
+ * then the under store.
  * @module
  */
 
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { pageCountOf } from "../../kernels/block_kernel.ts";
 import { Routing, WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
 import type { Ejections } from "../../rpc/ejections.ts";
 import type { World } from "../../world/ports.ts";
 import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
 import type { BlockAddress, DataEvent, LeaderPort, TreePlace } from "../api/worker_api.ts";
 import { type BlockReads, type ColdBlock, type Relay, ufsOptionsOf } from "../fetch/cold_block.ts";
+import type { Pieces, Source, Span } from "../fetch/ordered_read.ts";
+import { readInOrder } from "../fetch/ordered_read.ts";
 import type { Attempt } from "../fetch/range_scheduler.ts";
 import type { StalledReads } from "../health/stalled_reads.ts";
 import type { StoreFiles } from "../streams/store_files.ts";
 import { type Peers, peerKey } from "./peers.ts";
 
-/** Each hop of a tree delays a range by one of its chunks. */
+/**
+ * Each hop of a tree delays a range by one of its chunks. So a chunk is as long as the link carries
+ * in CHUNK_MS, or this part of the range.
+ */
 const CHUNKS_PER_RANGE = 16;
+const CHUNK_MS = 10;
+/** The link's rate is averaged over about this time. */
+const RATE_MS = 250;
 const HOLDERS_MAX = 2;
 const LOOKUPS_MAX = 1024;
 /** The ranges of a block share a lookup of its holders for this long. */
@@ -46,19 +56,29 @@ type Deps = Pick<World, "clock" | "timers"> & {
 export class Sources implements BlockReads {
   readonly #deps: Deps;
   readonly #lookups = new BoundedMap<BlockId, Lookup>(LOOKUPS_MAX);
+  /** Bytes from peers, which count the less the longer ago they came. */
+  #recent = { bytes: 0, atMs: 0 };
 
   constructor(deps: Deps) {
     this.#deps = deps;
   }
 
-  async read(block: ColdBlock, into: Uint8Array, startBytes: number, attempt: Attempt) {
-    const hasPeers = (block.relay ?? block.holder) !== undefined || block.findsHolders === true;
-    const count = hasPeers ? await this.#fromPeers(block, into, startBytes, attempt) : 0;
-    if (count === into.length) return count;
-    const rest = into.subarray(count);
-    const { storeFiles, stalledReads } = this.#deps;
-    const reading = storeFiles.read(block, rest, startBytes + count, attempt);
-    return count + (await stalledReads.watch(block.place, reading));
+  async read(block: ColdBlock, span: Span, attempt: Attempt): Promise<void> {
+    let isFromPeer = true;
+    const fromStore = (rest: Span) => {
+      isFromPeer = false;
+      if (rest.startBytes > span.startBytes) mark("peerRead.finishedByStore");
+      return this.#fromStore(block, rest, attempt);
+    };
+    const store = { read: fromStore };
+    const sources = hasPeers(block) ? this.#sourcesOf(block, attempt, store) : [store];
+    for await (const piece of readInOrder(sources, span)) attempt.add(piece, isFromPeer);
+  }
+
+  peerBytesIn(block: ColdBlock, durationMs: number): number {
+    // A power of two: readers ask for whole chunks, and would otherwise need a copy of two.
+    const bytes = (this.#recentBytes() * durationMs) / RATE_MS;
+    return hasPeers(block) ? 2 ** Math.floor(Math.log2(bytes)) : 0;
   }
 
   async requireStored(block: ColdBlock): Promise<void> {
@@ -70,35 +90,65 @@ export class Sources implements BlockReads {
     );
   }
 
-  /** @returns the number of bytes that peers have sent */
-  async #fromPeers(block: ColdBlock, into: Uint8Array, startBytes: number, attempt: Attempt) {
-    const { peers, ejections, onEvent } = this.#deps;
-    let count = 0;
-    const take = (bytes: Uint8Array) => {
-      into.set(bytes, count);
-      count += bytes.length;
-      attempt.onPeerBytes(count);
+  async *#sourcesOf(block: ColdBlock, { signal }: Attempt, store: Source): AsyncGenerator<Source> {
+    const onFailure = (error: RockpoolError) => {
+      // After OUT_OF_RANGE the file has changed, which every further source would find, too.
+      if (block.isPeerOnly || signal.aborted || error.status === "OUT_OF_RANGE") throw error;
+      mark("peerRead.fellBack");
+      if (error.status !== "NOT_FOUND")
+        this.#deps.onEvent({ kind: "readFellBack", blockId: block.id, reason: error.message });
     };
     for await (const hop of this.#hopsOf(block))
-      try {
-        if (this.#avoids(block, hop)) continue;
-        const request = requestOf(block, hop, startBytes + count, into.length - count);
-        await peers.readRange(hop.peer, request, take, attempt.signal, () => {
-          ejections.noteWait(peerKey(hop.peer));
-          return this.#avoids(block, hop);
-        });
-        markServed(hop);
-        break;
-      } catch (error) {
-        if (count === into.length) break;
-        if (!isRockpoolError(error) || block.isPeerOnly || attempt.signal.aborted) throw error;
-        // The file has changed, which every further source would find, too.
-        if (error.status === "OUT_OF_RANGE") throw error;
-        mark("peerRead.fellBack");
-        if (error.status !== "NOT_FOUND")
-          onEvent({ kind: "readFellBack", blockId: block.id, reason: error.message });
-      }
-    return count;
+      if (!this.#avoids(block, hop))
+        yield {
+          read: (span, suspectsDamage) =>
+            this.#fromPeer(block, hop, span, { signal, suspectsDamage }),
+          onFailure,
+        };
+    yield store;
+  }
+
+  async *#fromPeer(
+    block: ColdBlock,
+    hop: Hop,
+    span: Span,
+    { signal, suspectsDamage }: { readonly signal: AbortSignal; readonly suspectsDamage: boolean },
+  ): Pieces {
+    const { peers, ejections } = this.#deps;
+    const { peer, routing, position } = hop;
+    const openUfsBlockOptions = routing === Routing.HOLDER ? undefined : ufsOptionsOf(block);
+    const chunkSize = this.#chunkBytesOf(block, span.endBytes - span.startBytes);
+    const request = { chunkSize, openUfsBlockOptions, routing, position, suspectsDamage };
+    const isLeft = () => {
+      ejections.noteWait(peerKey(peer));
+      return this.#avoids(block, hop);
+    };
+    for await (const piece of peers.read(peer, block.id, span, { request, signal, isLeft })) {
+      this.#recentBytes(piece.length);
+      yield piece;
+    }
+    markServed(hop);
+  }
+
+  async *#fromStore(block: ColdBlock, { startBytes, endBytes }: Span, attempt: Attempt): Pieces {
+    const { storeFiles, stalledReads } = this.#deps;
+    using buffer = dataPlane().pool.allocate(endBytes - startBytes);
+    const reading = storeFiles.read(block, buffer.bytes, startBytes, attempt);
+    using piece = buffer.slice(0, await stalledReads.watch(block.place, reading));
+    await dataPlane().crcsOf(piece);
+    yield piece.slice();
+  }
+
+  #chunkBytesOf(block: ColdBlock, lengthBytes: number): number {
+    const shareBytes = lengthBytes / (block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE);
+    return PAGE_BYTES * pageCountOf(Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS)));
+  }
+
+  #recentBytes(addedBytes = 0): number {
+    const atMs = this.#deps.clock.monotonicMs();
+    const bytes = this.#recent.bytes * Math.exp((this.#recent.atMs - atMs) / RATE_MS) + addedBytes;
+    this.#recent = { bytes, atMs };
+    return bytes;
   }
 
   #avoids({ isPeerOnly }: ColdBlock, { peer, routing }: Hop): boolean {
@@ -140,11 +190,8 @@ export class Sources implements BlockReads {
   }
 }
 
-function requestOf(block: ColdBlock, { routing, position }: Hop, offset: number, length: number) {
-  const chunkCount = block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE;
-  const chunkSize = PAGE_BYTES * Math.ceil(length / chunkCount / PAGE_BYTES);
-  const openUfsBlockOptions = routing === Routing.HOLDER ? undefined : ufsOptionsOf(block);
-  return { blockId: block.id, offset, length, chunkSize, openUfsBlockOptions, routing, position };
+function hasPeers({ relay, holder, findsHolders }: ColdBlock): boolean {
+  return (relay ?? holder) !== undefined || findsHolders === true;
 }
 
 function markServed({ routing }: Hop): void {

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import { dataFile, id, inFolder, listing, open, pattern, read, write } from "./store_fixture.ts";
@@ -55,8 +55,8 @@ test("blocks that are written again while their evicted files are being removed 
 
 test("files with strange names are left alone; files of blocks found at start-up are never reused", () =>
   inFolder(async (folder) => {
-    let store = await open(folder, nodeDisk(), 2 * SLOT_BYTES);
-    await write(store, id(1), pattern(SLOT_BYTES, 1));
+    let store = await open(folder, nodeDisk(), 2 * CHUNK_BYTES);
+    await write(store, id(1), pattern(CHUNK_BYTES, 1));
     await store.close();
     const root = join(folder.path, "alluxioworker");
     for (const name of [`0${id(1)}`, "9999999999999999999", "-1", "1.5", "x"])
@@ -64,15 +64,15 @@ test("files with strange names are left alone; files of blocks found at start-up
     for (const name of [id(2).toString(), "temp/d", "spare/d"])
       mkdirSync(join(root, name), { recursive: true });
     symlinkSync("/etc/hostname", join(root, id(3).toString()));
-    store = await open(folder, nodeDisk(), 2 * SLOT_BYTES);
+    store = await open(folder, nodeDisk(), 2 * CHUNK_BYTES);
     assert.deepEqual(store.blockIds(), [id(1)]);
-    assert.deepEqual(await read(store, id(1)), pattern(SLOT_BYTES, 1));
+    assert.deepEqual(await read(store, id(1)), pattern(CHUNK_BYTES, 1));
     store.setPinned(new Set(), folder.nowMs);
     // Stands for a client that opened the file before the restart.
     const mapped = openSync(dataFile(folder, id(1)), "r");
-    await write(store, id(4), pattern(2 * SLOT_BYTES, 4), false, 2 * SLOT_BYTES);
+    await write(store, id(4), pattern(2 * CHUNK_BYTES, 4), false, 2 * CHUNK_BYTES);
     assert.equal(store.has(id(1)), false);
-    assert.deepEqual(readFileSync(mapped), pattern(SLOT_BYTES, 1));
+    assert.deepEqual(readFileSync(mapped), pattern(CHUNK_BYTES, 1));
     closeSync(mapped);
     await store.close();
   }));
@@ -102,7 +102,7 @@ test("createLocal(): a client that still writes while its block is committed get
     const store = await open(folder, disk);
     const local = await store.createLocal(id(1), { reserveBytes: 10, isPinned: false });
     path = local.path;
-    writeFileSync(path, pattern(3 * SLOT_BYTES, 1));
+    writeFileSync(path, pattern(3 * CHUNK_BYTES, 1));
     await assert.rejects(local.commit(), { status: "ABORTED" });
     await local.abort();
     assert.equal(store.usedBytes, 0);

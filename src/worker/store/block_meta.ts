@@ -26,7 +26,6 @@ import { basename, dirname, join } from "node:path";
 import { DecodeError } from "../../common/bytes.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, isPartialId } from "../../common/ids.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
 import { AdoptedFiles } from "./adopted_files.ts";
 import { sortedIds } from "./block_names.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
@@ -81,7 +80,6 @@ export class BlockDirectory {
   readonly packs: Packs;
   readonly #prefix: string;
   readonly #disk: Disk;
-  readonly #kernels: Kernels;
   readonly #isSynced: boolean;
   readonly #spares: Spare[] = [];
   #spareBytes = 0;
@@ -92,7 +90,6 @@ export class BlockDirectory {
   constructor(options: {
     readonly path: string;
     readonly disk: Disk;
-    readonly kernels: Kernels;
     /**
      * Whether `publish` waits until the block is on the device, instead of leaving it in the
      * system's cache.
@@ -104,7 +101,6 @@ export class BlockDirectory {
     this.promised = new PromisedRoom(options.disk);
     this.packs = new Packs(join(options.path, "packs"), options);
     this.#disk = options.disk;
-    this.#kernels = options.kernels;
     this.#isSynced = options.isSynced;
     this.#adopted = new AdoptedFiles(options.path, options.disk);
   }
@@ -216,7 +212,7 @@ export class BlockDirectory {
   /** The files of a partial block. */
   partial(id: BlockId): PartialFiles {
     const paths = { data: this.dataPath(id), table: this.#sidePath(id) };
-    return new PartialFiles(id, paths, this.#disk, this.#kernels);
+    return new PartialFiles(id, paths, this.#disk);
   }
 
   /** Length of a block whose file and side file agree; null when they do not, or the disk fails. */
@@ -276,7 +272,7 @@ export class BlockDirectory {
     const id = checksums.blockId as BlockId; // that of the block whose pages were read
     const path = this.#newPath("temp", id);
     try {
-      await this.#disk.writeAll(path, encodePageChecksums(checksums, this.#kernels), true);
+      await this.#disk.writeAll(path, encodePageChecksums(checksums), true);
       await this.#disk.rename(path, this.#sidePath(id));
     } catch (error) {
       await this.#quietly(this.#disk.remove(path));
@@ -307,7 +303,7 @@ export class BlockDirectory {
     const path = this.#sidePath(id);
     const bytes = await this.#disk.readAll(path);
     try {
-      const checksums = decodePageChecksums(bytes, this.#kernels);
+      const checksums = decodePageChecksums(bytes);
       if (checksums.blockId !== id) throw new DecodeError(`It is of block ${checksums.blockId}`);
       return checksums;
     } catch (error) {
@@ -449,7 +445,7 @@ export class BlockDirectory {
     checksums: PageChecksums,
     isSynced = this.#isSynced,
   ): Promise<void> {
-    const bytes = encodePageChecksums(checksums, this.#kernels);
+    const bytes = encodePageChecksums(checksums);
     let isMoved = false;
     try {
       // Without its block the next start removes it, however much of it is there.

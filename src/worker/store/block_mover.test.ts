@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
@@ -17,15 +18,13 @@ import {
   cache,
   id,
   inFolder,
-  kernels,
   killedAfter,
   pattern,
   read,
-  slots,
   write,
 } from "./store_fixture.ts";
 
-const BLOCK_BYTES = SLOT_BYTES + 100_000;
+const BLOCK_BYTES = CHUNK_BYTES + 100_000;
 const allNeeded: FileStatePort = { ask: async (blocks) => blocks.map(() => "needed") };
 
 /** A store with room for three blocks in MEM and, by default, for six on SSD. */
@@ -43,7 +42,7 @@ function openTiers(
   const tiers = [tier("MEM", 3), tier("SSD", ssd), ...(hdd > 0 ? [tier("HDD", hdd)] : [])];
   return BlockStore.open({
     options: { tiers, isSynced },
-    ...{ disk, kernels, slots, files },
+    ...{ disk, files },
     ...nodeWorld(),
     onEvent: (event) => folder.events.push(event),
   });
@@ -146,7 +145,7 @@ test("blocks that may not be evicted move away for a writer that needs their roo
     const writer = await store.createWriter(id(9), {
       ...{ reserveBytes: 0, isPinned: false, place: { level: 0 } },
     });
-    await writer.append(small);
+    await writer.append(Payload.of(small));
     await writer.commit();
     assert.equal(tierOf(store, id(9)), "MEM");
     for (const n of [0, 1, 2, 3, 4, 5, 9]) assert.deepEqual(await read(store, id(n)), small);
@@ -290,7 +289,7 @@ test("a store that syncs keeps new only copies out of memory, also when its disk
       const room = { reserveBytes: 0, expectedBytes: BLOCK_BYTES, isPinned: false };
       const writer = await store.createWriter(block, { ...room, ...options });
       try {
-        await writer.append(bytes);
+        await writer.append(Payload.of(bytes));
         await writer.commit();
       } finally {
         await writer.abort();
@@ -315,7 +314,7 @@ test("a store that syncs makes room on a later disk when the first is too small"
     const onHdd = { reserveBytes: BLOCK_BYTES, isPinned: false, place: { mediumType: "HDD" } };
     for (const n of [1, 2]) {
       const writer = await store.createWriter(id(n), onHdd);
-      await writer.append(pattern(BLOCK_BYTES, n));
+      await writer.append(Payload.of(pattern(BLOCK_BYTES, n)));
       await writer.commit();
     }
     await write(store, id(3), pattern(2 * BLOCK_BYTES, 3), false, 2 * BLOCK_BYTES);

@@ -9,15 +9,13 @@
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
+import type { DiskFile } from "./disk.ts";
 import type { RoomMaker } from "./eviction/make_room.ts";
 import type { FileRemovals } from "./file_removals.ts";
 import type { OpenBlocks } from "./open_blocks.ts";
@@ -42,8 +40,6 @@ export type MoverParts = {
   readonly directories: Directories;
   readonly open: OpenBlocks;
   readonly removals: FileRemovals;
-  readonly kernels: Kernels;
-  readonly slots: SlotPool;
   readonly clock: Clock;
   readonly timers: Timers;
   /** Finds out whether blocks may be evicted. */
@@ -228,7 +224,7 @@ export class BlockMover {
 
   /** Reads a block without counting that as a use. @returns false when its bytes are damaged */
   async #copy(entry: BlockEntry, write: (reader: BlockReader) => Promise<void>): Promise<boolean> {
-    const { open: files, kernels, directories, onDamaged } = this.#parts;
+    const { open: files, directories, onDamaged } = this.#parts;
     const packed = directories.openPacked(entry);
     const { open, handle } = packed ? { open: packed, handle: null } : await files.acquire(entry);
     let isDamaged = false;
@@ -238,7 +234,7 @@ export class BlockMover {
       },
       closed: () => (handle === null ? open.file.close() : files.release(handle)),
     };
-    const reader = new BlockReader({ open, blockId: entry.id, kernels, host });
+    const reader = new BlockReader({ open, blockId: entry.id, host });
     try {
       await write(reader);
       return true;
@@ -251,10 +247,10 @@ export class BlockMover {
     }
   }
 
-  /** A packed block fits into one slot, and so is one write. */
-  #writePacked(reader: BlockReader, { packs }: BlockDirectory): Promise<void> {
-    const pack = packs.forLength(reader.lengthBytes);
-    return this.#copyBytes(reader, { write: (bytes) => pack.add(reader.blockId, bytes) });
+  /** A packed block fits into one chunk. */
+  async #writePacked(reader: BlockReader, { packs }: BlockDirectory): Promise<void> {
+    using payload = await reader.read(0, reader.lengthBytes);
+    await packs.forLength(reader.lengthBytes).add(reader.blockId, payload);
   }
 
   async #writeFile(reader: BlockReader, target: BlockDirectory, isSynced: boolean): Promise<void> {
@@ -275,21 +271,12 @@ export class BlockMover {
     }
   }
 
-  async #copyBytes(
-    reader: BlockReader,
-    file: { write(bytes: Uint8Array, positionBytes: number): Promise<void> },
-  ): Promise<void> {
-    const { slots } = this.#parts;
-    for (let at = 0; at < reader.lengthBytes; ) {
+  async #copyBytes(reader: BlockReader, file: DiskFile): Promise<void> {
+    let at = 0;
+    for await (using piece of reader.pieces()) {
       if (this.#isClosed) throw new RockpoolError("CANCELLED", "The worker stops");
-      const slot = slots.take() ?? (await slots.whenFree());
-      try {
-        const bytes = await reader.read(slot, at, SLOT_BYTES);
-        await file.write(bytes, at);
-        at += bytes.length;
-      } finally {
-        slots.release(slot);
-      }
+      await file.write(piece.bytes, at);
+      at += piece.length;
     }
   }
 

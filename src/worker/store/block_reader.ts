@@ -1,21 +1,23 @@
 /**
- * Reads one block: whole pages go into a slot of kernel memory, are compared with their checksums
- * there, and only then given to the caller.
+ * Reads one block: whole pages go into a buffer, are compared with their checksums there, and only
+ * then given to the caller.
  *
  * The block is not evicted until the reader is closed. The caller never sees bytes of a page that
  * does not match its checksum: the block goes to quarantine, and the read fails with DATA_LOSS.
+ * Only a caller whose own receiver compares them may get pages unseen, with their stored checksums.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
-import { SLOT_HEADROOM_BYTES, type Slot, type SlotPool } from "../../kernels/slot_pool.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { Payload } from "../../data_plane/payload.ts";
+import { pageCountOf } from "../../kernels/block_kernel.ts";
 import type { DiskFile } from "./disk.ts";
 import type { CachedPages } from "./page_cache.ts";
 import type { PageChecksums } from "./page_checksums.ts";
-import { learnChecksums, pageCountOf } from "./page_checksums.ts";
+import { firstDamagedPage } from "./page_checksums.ts";
 
 export type OpenBlock = {
   readonly file: Pick<DiskFile, "read" | "readNow" | "close"> & {
@@ -29,7 +31,7 @@ export type OpenBlock = {
   readonly cached?: CachedPages | undefined;
 };
 
-/** Longest read on the main thread. It takes about as long as passing it to another one. */
+/** With data threads, the longest read on the main thread. Passing it on would take as long. */
 const NOW_BYTES_MAX = 4 * PAGE_BYTES;
 
 export interface ReaderHost {
@@ -38,16 +40,10 @@ export interface ReaderHost {
   closed(servedBytes: number): Promise<void>;
 }
 
-/** Views into a slot: verified bytes, and the ReadResponse that ends with them. */
-export type Chunk = { readonly data: Buffer; readonly message: Buffer };
-
-const NO_CHUNK: Chunk = { data: Buffer.alloc(0), message: Buffer.alloc(0) };
-
 export class BlockReader {
   readonly blockId: BlockId;
   readonly lengthBytes: number;
   readonly #open: OpenBlock;
-  readonly #kernels: Kernels;
   readonly #host: ReaderHost;
   #servedBytes = 0;
   #isClosed = false;
@@ -55,113 +51,73 @@ export class BlockReader {
   constructor(options: {
     readonly open: OpenBlock;
     readonly blockId: BlockId;
-    readonly kernels: Kernels;
     readonly host: ReaderHost;
   }) {
     this.#open = options.open;
     this.blockId = options.blockId;
     this.lengthBytes = options.open.checksums.lengthBytes;
-    this.#kernels = options.kernels;
     this.#host = options.host;
   }
 
-  /** Whether the block lies in an under store: `fetch` should then precede each `read`. */
-  get isFar(): boolean {
-    return this.#open.file.fetch !== undefined;
-  }
-
-  /** Waits for the bytes of the next read, so that its slot is not held meanwhile. */
+  /** For a block in an under store: gets the bytes of the next read. */
   async fetch(positionBytes: number): Promise<void> {
     await this.#open.file.fetch?.(positionBytes - (positionBytes % PAGE_BYTES));
   }
 
   /**
-   * Reads verified bytes from `positionBytes` on: at most `maxBytes`, and not beyond the slot's
-   * size or the block's end.
-   * @returns a view into the slot, at least one byte long when the position is inside the block
+   * Reads verified bytes from `positionBytes` on: at most `maxBytes`, and not beyond a chunk of
+   * whole pages or the block's end. At least one, when the position is inside the block.
+   * @param isVerifiedLater whether whole pages may come unseen, with their stored checksums
    * @throws RockpoolError DATA_LOSS when the bytes are damaged
    */
-  async read(slot: Slot, positionBytes: number, maxBytes: number): Promise<Uint8Array> {
-    return (await this.readChunk(slot, positionBytes, maxBytes)).data;
-  }
-
-  /** As `read`, for bytes that are sent to a client. */
-  async readChunk(slot: Slot, positionBytes: number, maxBytes: number): Promise<Chunk> {
+  async read(positionBytes: number, maxBytes: number, isVerifiedLater = false): Promise<Payload> {
     invariant(!this.#isClosed, "a closed block is not read");
     const firstPage = Math.floor(positionBytes / PAGE_BYTES);
     const start = firstPage * PAGE_BYTES;
     const wanted = Math.min(positionBytes + maxBytes, this.lengthBytes);
-    const end = Math.min(
-      Math.ceil(wanted / PAGE_BYTES) * PAGE_BYTES,
-      this.lengthBytes,
-      start + SLOT_BYTES,
-    );
-    if (end <= positionBytes) return NO_CHUNK;
-    const lengthBytes = end - start;
-    const got = await this.#readPages(slot, start, lengthBytes);
-    if (got < lengthBytes)
-      throw await this.#damage(`it ends ${lengthBytes - got} B early, at ${start + got}`);
+    const end = Math.min(pageCountOf(wanted) * PAGE_BYTES, this.lengthBytes, start + CHUNK_BYTES);
+    if (end <= positionBytes) return Payload.of(new Uint8Array(0));
+    const plane = dataPlane();
+    using pages = plane.pool.allocate(end - start);
+    const got = await this.#readPages(pages.bytes, start);
+    if (got < pages.length)
+      throw await this.#damage(`it ends ${pages.length - got} B early, at ${start + got}`);
     const { checksums } = this.#open;
-    const { offsetBytes } = slot;
-    learnChecksums(this.#kernels, checksums, { offsetBytes, lengthBytes, firstPage });
-    const dataBytes = Math.min(end, wanted) - positionBytes;
-    const headerBytes = this.#kernels.frameChunkInMemory({
-      offsetBytes,
-      lengthBytes,
-      pageBytes: PAGE_BYTES,
-      crcs: checksums.crcs.subarray(firstPage, pageCountOf(end)),
-      dataOffset: offsetBytes + positionBytes - start,
-      dataBytes,
-    });
-    if (headerBytes < 0)
-      throw await this.#damage(`page ${firstPage + ~headerBytes} does not match its checksum`);
-    this.#servedBytes += dataBytes;
-    const at = SLOT_HEADROOM_BYTES + positionBytes - start;
-    const message = slot.withHeadroom.subarray(at - headerBytes, at + dataBytes);
-    return { data: message.subarray(headerBytes), message };
+    if (
+      isVerifiedLater &&
+      start === positionBytes &&
+      end <= wanted &&
+      checksums.known === undefined
+    )
+      pages.crcs = checksums.crcs.slice(firstPage, pageCountOf(end));
+    const damaged = firstDamagedPage(checksums, firstPage, await plane.crcsOf(pages));
+    if (damaged >= 0) throw await this.#damage(`page ${damaged} does not match its checksum`);
+    const payload = pages.slice(positionBytes - start, wanted - start);
+    this.#servedBytes += payload.length;
+    return payload;
   }
 
-  /** Whether all pages are probably in the system's cache. */
-  get isInMemory(): boolean {
-    return this.#open.cached?.holds(0, pageCountOf(this.lengthBytes)) ?? false;
-  }
-
-  /** Counts bytes that another process has read from the block's file. */
-  noteRead(startBytes: number, lengthBytes: number): void {
-    const { cached } = this.#open;
-    const page = Math.floor(startBytes / PAGE_BYTES);
-    const count = pageCountOf(Math.min(startBytes + lengthBytes, this.lengthBytes)) - page;
-    cached?.use(page, count, cached.holds(page, count) ? 0 : count * PAGE_BYTES);
-    this.#servedBytes += lengthBytes;
-  }
-
-  /** Where the block begins in its file. */
-  get offsetBytes(): number {
-    return this.#open.offsetBytes ?? 0;
+  /** The verified bytes of a range, as far as the block has them. The consumer releases each. */
+  async *pieces(startBytes = 0, wantedEnd = Infinity): AsyncGenerator<Payload, void, undefined> {
+    const endBytes = Math.min(wantedEnd, this.lengthBytes);
+    for (let at = startBytes; at < endBytes; ) {
+      const piece = await this.read(at, endBytes - at);
+      at += piece.length;
+      yield piece;
+    }
   }
 
   get checksums(): PageChecksums {
     return this.#open.checksums;
   }
 
-  /** The stored checksum of a page. */
-  pageCrc(page: number): number {
-    const crc = this.#open.checksums.crcs[page];
-    invariant(crc !== undefined, "every page of a block has a checksum");
-    return crc;
-  }
-
-  async #readPages(slot: Slot, start: number, lengthBytes: number): Promise<number> {
+  async #readPages(into: Buffer, start: number): Promise<number> {
     const { file, cached, offsetBytes = 0 } = this.#open;
-    const into = slot.bytes.subarray(0, lengthBytes);
     const page = start / PAGE_BYTES;
-    const count = Math.ceil(lengthBytes / PAGE_BYTES);
+    const count = pageCountOf(into.length);
+    const mayBeNow = into.length <= NOW_BYTES_MAX || dataPlane().threads.length === 0;
     try {
-      if (
-        file.readNow !== undefined &&
-        lengthBytes <= NOW_BYTES_MAX &&
-        cached?.holds(page, count)
-      ) {
+      if (file.readNow !== undefined && mayBeNow && cached?.holds(page, count)) {
         const got = cached.cache.read(() => file.readNow?.(into, offsetBytes + start) ?? 0);
         cached.use(page, count, 0);
         return got;
@@ -193,19 +149,10 @@ export class BlockReader {
 }
 
 /** Passes every page through its check. @returns false when the signal has ended that */
-export async function readAll(
-  reader: BlockReader,
-  slots: SlotPool,
-  signal: AbortSignal,
-): Promise<boolean> {
-  for (let at = 0; at < reader.lengthBytes; ) {
+export async function readAll(reader: BlockReader, signal: AbortSignal): Promise<boolean> {
+  for await (const piece of reader.pieces()) {
+    piece.release();
     if (signal.aborted) return false;
-    const slot = slots.take() ?? (await slots.whenFree());
-    try {
-      at += (await reader.read(slot, at, SLOT_BYTES)).length;
-    } finally {
-      slots.release(slot);
-    }
   }
   return true;
 }

@@ -7,7 +7,8 @@ import fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { fileIdOfBlock } from "../../common/ids.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
@@ -21,19 +22,18 @@ import {
   dataFile,
   id,
   inFolder,
-  kernels,
   listing,
   open,
   pattern,
   read,
+  readOnce,
   sideFile,
-  slots,
   write,
 } from "./store_fixture.ts";
 
 test("a block is read back as it was written, also in parts and after a restart", () =>
   inFolder(async (folder) => {
-    const bytes = pattern(2 * SLOT_BYTES + 12_345, 7);
+    const bytes = pattern(2 * CHUNK_BYTES + 12_345, 7);
     let store = await open(folder);
     await write(store, id(1), bytes);
     assert.deepEqual(readFileSync(dataFile(folder, id(1))), bytes);
@@ -41,7 +41,7 @@ test("a block is read back as it was written, also in parts and after a restart"
       [0, bytes.length],
       [1, 2],
       [PAGE_BYTES - 1, PAGE_BYTES + 1],
-      [SLOT_BYTES - 5, SLOT_BYTES + 5],
+      [CHUNK_BYTES - 5, CHUNK_BYTES + 5],
       [bytes.length - 1, bytes.length],
     ] as const)
       assert.deepEqual(await read(store, id(1), from, to), bytes.subarray(from, to));
@@ -68,7 +68,7 @@ test("append() takes pieces of any size", () =>
           const writer = await store.createWriter(id(block), { reserveBytes: 0, isPinned: false });
           let at = 0;
           for (const cut of cuts) {
-            await writer.append(bytes.subarray(at, at + cut));
+            await writer.append(Payload.of(bytes.subarray(at, at + cut)));
             at += cut;
           }
           assert.equal(await writer.commit(), bytes.length);
@@ -85,32 +85,32 @@ test("full tier: the least recently used block is evicted, its file is reused, a
     const store = await open(folder);
     const changes: string[] = [];
     store.onChange(({ kind, blockId }) => changes.push(`${kind} ${blockId >> 24n}`));
-    for (let n = 1; n <= 8; n++) await write(store, id(n), pattern(SLOT_BYTES, n));
+    for (let n = 1; n <= 8; n++) await write(store, id(n), pattern(CHUNK_BYTES, n));
     await read(store, id(1));
-    await write(store, id(9), pattern(SLOT_BYTES / 2, 9), false, SLOT_BYTES);
+    await write(store, id(9), pattern(CHUNK_BYTES / 2, 9), false, CHUNK_BYTES);
     assert.deepEqual(changes.slice(8), ["removed 2", "added 9"]);
-    assert.deepEqual(await read(store, id(9)), pattern(SLOT_BYTES / 2, 9));
-    assert.deepEqual(await read(store, id(1)), pattern(SLOT_BYTES, 1));
+    assert.deepEqual(await read(store, id(9)), pattern(CHUNK_BYTES / 2, 9));
+    assert.deepEqual(await read(store, id(1)), pattern(CHUNK_BYTES, 1));
     assert.equal(store.has(id(2)), false);
-    assert.equal(statSync(dataFile(folder, id(9))).size, SLOT_BYTES / 2);
-    assert.equal(store.usedBytes, 7.5 * SLOT_BYTES);
+    assert.equal(statSync(dataFile(folder, id(9))).size, CHUNK_BYTES / 2);
+    assert.equal(store.usedBytes, 7.5 * CHUNK_BYTES);
     assert.deepEqual(listing(folder, "temp"), []);
     await store.close();
   }));
 
 test("blocks in use, pinned or freshly written with pin-on-create are not evicted; the refusal names the tier", () =>
   inFolder(async (folder) => {
-    const store = await open(folder, nodeDisk(), 3 * SLOT_BYTES);
-    await write(store, id(1), pattern(SLOT_BYTES, 1));
-    await write(store, id(2), pattern(SLOT_BYTES, 2));
-    await write(store, id(3), pattern(SLOT_BYTES, 3), true);
+    const store = await open(folder, nodeDisk(), 3 * CHUNK_BYTES);
+    await write(store, id(1), pattern(CHUNK_BYTES, 1));
+    await write(store, id(2), pattern(CHUNK_BYTES, 2));
+    await write(store, id(3), pattern(CHUNK_BYTES, 3), true);
     const reader = await store.openReader(id(1));
     store.setPinned(new Set<InodeId>([fileIdOfBlock(id(2))]), folder.nowMs);
     await assert.rejects(
       write(store, id(4), pattern(10, 4)),
       (error) => isRockpoolError(error, "RESOURCE_EXHAUSTED") && /tier MEM/.test(error.message),
     );
-    assert.deepEqual(await read(store, id(3)), pattern(SLOT_BYTES, 3));
+    assert.deepEqual(await read(store, id(3)), pattern(CHUNK_BYTES, 3));
     folder.nowMs += PIN_GRACE_MS;
     await write(store, id(4), pattern(10, 4));
     assert.equal(store.has(id(3)), false);
@@ -121,33 +121,31 @@ test("blocks in use, pinned or freshly written with pin-on-create are not evicte
 test("remove() while a reader is open: the reader can finish, and the room is given back when it closes", () =>
   inFolder(async (folder) => {
     const store = await open(folder);
-    await write(store, id(1), pattern(SLOT_BYTES, 1));
+    await write(store, id(1), pattern(CHUNK_BYTES, 1));
     const reader = await store.openReader(id(1));
     assert.ok(reader !== null);
     assert.equal(await store.remove(id(1)), true);
     assert.equal(store.has(id(1)), false);
-    assert.equal(store.usedBytes, SLOT_BYTES);
-    await write(store, id(1), pattern(SLOT_BYTES, 2));
-    const slot = await slots.whenFree();
-    const old = Buffer.from(await reader.read(slot, 0, SLOT_BYTES));
-    slots.release(slot);
-    assert.deepEqual(old, pattern(SLOT_BYTES, 1));
+    assert.equal(store.usedBytes, CHUNK_BYTES);
+    await write(store, id(1), pattern(CHUNK_BYTES, 2));
+    const old = await readOnce(reader, 0, CHUNK_BYTES);
+    assert.deepEqual(old, pattern(CHUNK_BYTES, 1));
     await reader.close();
-    assert.equal(store.usedBytes, SLOT_BYTES);
-    assert.deepEqual(await read(store, id(1)), pattern(SLOT_BYTES, 2));
+    assert.equal(store.usedBytes, CHUNK_BYTES);
+    assert.deepEqual(await read(store, id(1)), pattern(CHUNK_BYTES, 2));
     await store.close();
   }));
 
 test("abort() leaves no files, even during an append, and the id can be written again", () =>
   inFolder(async (folder) => {
     const store = await open(folder);
-    const writer = await store.createWriter(id(1), { reserveBytes: SLOT_BYTES, isPinned: false });
+    const writer = await store.createWriter(id(1), { reserveBytes: CHUNK_BYTES, isPinned: false });
     await assert.rejects(store.createWriter(id(1), { reserveBytes: 1, isPinned: false }), {
       status: "ALREADY_EXISTS",
     });
-    const appending = writer.append(pattern(3 * SLOT_BYTES, 1)).catch(() => undefined);
+    const appending = writer.append(Payload.of(pattern(3 * CHUNK_BYTES, 1))).catch(() => undefined);
     await Promise.all([writer.abort(), appending]);
-    await assert.rejects(writer.append(Buffer.of(1)), { status: "CANCELLED" });
+    await assert.rejects(writer.append(Payload.of(Buffer.of(1))), { status: "CANCELLED" });
     assert.equal(store.usedBytes, 0);
     assert.deepEqual(listing(folder, "temp"), []);
     await write(store, id(1), pattern(10, 1));
@@ -196,7 +194,7 @@ test("start-up after a crash: whole blocks are read, damaged ones wait for the m
             reserveBytes: 1,
             isPinned: false,
           });
-          await unfinished.append(bytes);
+          await unfinished.append(Payload.of(bytes));
           await unfinished.flush();
           // The store is not closed, as after a crash of the process.
           for (const [n, fate] of fates.entries()) {
@@ -239,7 +237,7 @@ test("start-up after a crash: whole blocks are read, damaged ones wait for the m
 test("damaged blocks that may be the only copies are never deleted", () =>
   inFolder(async (folder) => {
     const needed: FileStatePort = { ask: async (ids) => ids.map(() => "needed") };
-    const store = await open(folder, nodeDisk(), SLOT_BYTES, false, needed);
+    const store = await open(folder, nodeDisk(), CHUNK_BYTES, false, needed);
     const ids = [1, 2, 3, 4, 5, 6].map((n) => id(n));
     for (const block of ids) {
       await write(store, block, pattern(100, 1));
@@ -312,19 +310,19 @@ for (const isSynced of [false, true])
     inFolder((folder) => failEachCall(folder, isSynced)));
 
 async function failEachCall(folder: Folder, isSynced: boolean): Promise<void> {
-  const kept = pattern(SLOT_BYTES + 10, 1);
+  const kept = pattern(CHUNK_BYTES + 10, 1);
   for (let failAt = 1; ; failAt++) {
     await rm(join(folder.path, "alluxioworker"), { recursive: true, force: true });
     const { disk, calls } = failingDisk(failAt);
-    const quota = 3 * SLOT_BYTES;
+    const quota = 3 * CHUNK_BYTES;
     let store: BlockStore | null = null;
     let committed = false;
     try {
       store = await open(folder, disk, quota, isSynced);
       await write(store, id(1), kept);
       committed = true;
-      await write(store, id(2), pattern(SLOT_BYTES, 2));
-      await write(store, id(3), pattern(2 * SLOT_BYTES - 10, 3), true);
+      await write(store, id(2), pattern(CHUNK_BYTES, 2));
+      await write(store, id(3), pattern(2 * CHUNK_BYTES - 10, 3), true);
       await store.remove(id(3));
     } catch (error) {
       assert.ok(isRockpoolError(error, "RESOURCE_EXHAUSTED"), String(error));
@@ -345,8 +343,8 @@ async function failEachCall(folder: Folder, isSynced: boolean): Promise<void> {
 
 test("createLocal() stores a block that a client wrote by itself; lockLocal() keeps it from being evicted", () =>
   inFolder(async (folder) => {
-    const store = await open(folder, nodeDisk(), 2 * SLOT_BYTES);
-    const bytes = pattern(SLOT_BYTES + PAGE_BYTES + 1, 6);
+    const store = await open(folder, nodeDisk(), 2 * CHUNK_BYTES);
+    const bytes = pattern(CHUNK_BYTES + PAGE_BYTES + 1, 6);
     const local = await store.createLocal(id(1), { reserveBytes: PAGE_BYTES, isPinned: false });
     assert.equal((await stat(local.path)).mode & 0o777, 0o777);
     await local.reserve(PAGE_BYTES);
@@ -356,11 +354,11 @@ test("createLocal() stores a block that a client wrote by itself; lockLocal() ke
     assert.deepEqual(await read(store, id(1)), bytes);
     const lock = await store.lockLocal(id(1), new AbortController().signal);
     assert.deepEqual(readFileSync(lock?.path ?? ""), bytes);
-    await assert.rejects(write(store, id(2), pattern(SLOT_BYTES, 1)), {
+    await assert.rejects(write(store, id(2), pattern(CHUNK_BYTES, 1)), {
       status: "RESOURCE_EXHAUSTED",
     });
     lock?.release();
-    await write(store, id(2), pattern(SLOT_BYTES, 1));
+    await write(store, id(2), pattern(CHUNK_BYTES, 1));
     assert.equal(store.has(id(1)), false);
     const given = await store.createLocal(id(3), { reserveBytes: 10, isPinned: false });
     await given.abort();
@@ -375,18 +373,18 @@ test("createLocal() stores a block that a client wrote by itself; lockLocal() ke
 
 test("more writers than slots all finish", () =>
   inFolder(async (folder) => {
-    const store = await open(folder, nodeDisk(), 40 * SLOT_BYTES);
+    const store = await open(folder, nodeDisk(), 40 * CHUNK_BYTES);
     const blocks = Array.from({ length: 12 }, (_, n) => n + 1);
-    await Promise.all(blocks.map((n) => write(store, id(n), pattern(2 * SLOT_BYTES + n, n))));
+    await Promise.all(blocks.map((n) => write(store, id(n), pattern(2 * CHUNK_BYTES + n, n))));
     for (const n of blocks)
-      assert.deepEqual(await read(store, id(n)), pattern(2 * SLOT_BYTES + n, n));
+      assert.deepEqual(await read(store, id(n)), pattern(2 * CHUNK_BYTES + n, n));
     await store.close();
   }));
 
 test("with concurrent readers, writers, removals and evictions, bytes are right, and books and files agree at the end", () =>
   inFolder(async (folder) => {
-    const store = await open(folder, nodeDisk(), 6 * SLOT_BYTES);
-    const lengthOf = (n: number) => 4 + ((n * 7919) % (2 * SLOT_BYTES));
+    const store = await open(folder, nodeDisk(), 6 * CHUNK_BYTES);
+    const lengthOf = (n: number) => 4 + ((n * 7919) % (2 * CHUNK_BYTES));
     let seed = 0;
     /** Bytes that begin with their seed, so that a reader can tell what the others must be. */
     const signed = (lengthBytes: number, own: number) => {
@@ -408,7 +406,7 @@ test("with concurrent readers, writers, removals and evictions, bytes are right,
           const own = ++seed;
           const writer = await store.createWriter(block, { reserveBytes: 1, isPinned: false });
           try {
-            await writer.append(signed(lengthOf(n), own));
+            await writer.append(Payload.of(signed(lengthOf(n), own)));
             if (chance(4) > 0) await writer.commit();
           } finally {
             await writer.abort();
@@ -416,15 +414,13 @@ test("with concurrent readers, writers, removals and evictions, bytes are right,
         } else if (kind < 9) {
           const reader = await store.openReader(block);
           if (reader === null) return;
-          const slot = await slots.whenFree();
           try {
-            const own = Buffer.from(await reader.read(slot, 0, 4)).readUInt32LE();
+            const own = (await readOnce(reader, 0, 4)).readUInt32LE();
             const from = chance(lengthOf(n));
-            const bytes = await reader.read(slot, from, 100_000);
+            const bytes = await readOnce(reader, from, 100_000);
             const expected = signed(lengthOf(n), own).subarray(from, from + bytes.length);
             assert.equal(Buffer.compare(bytes, expected), 0);
           } finally {
-            slots.release(slot);
             await reader.close();
           }
         } else await store.remove(block);
@@ -458,7 +454,7 @@ test("with concurrent readers, writers, removals and evictions, bytes are right,
       0,
     );
     assert.ok(
-      sum + spareBytes <= 6 * SLOT_BYTES,
+      sum + spareBytes <= 6 * CHUNK_BYTES,
       `${sum} B of blocks and ${spareBytes} B of spares`,
     );
   }));
@@ -471,14 +467,14 @@ function openTwo(folder: Folder, disk: Disk): Promise<BlockStore> {
         {
           alias: "HDD",
           directories: [
-            { path: join(folder.path, "bad"), quotaBytes: 8 * SLOT_BYTES, mediumType: "HDD" },
-            { path: join(folder.path, "good"), quotaBytes: 4 * SLOT_BYTES, mediumType: "HDD" },
+            { path: join(folder.path, "bad"), quotaBytes: 8 * CHUNK_BYTES, mediumType: "HDD" },
+            { path: join(folder.path, "good"), quotaBytes: 4 * CHUNK_BYTES, mediumType: "HDD" },
           ],
         },
       ],
       isSynced: true,
     },
-    ...{ disk, kernels, slots, files: allSafe },
+    ...{ disk, files: allSafe },
     clock: { monotonicMs: () => folder.nowMs, wallMs: () => 0 },
     timers: nodeWorld().timers,
     onEvent: (event) => folder.events.push(event),

@@ -12,6 +12,8 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockChange } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
@@ -426,7 +428,6 @@ export class BlockStore {
     return new BlockReader({
       open,
       blockId,
-      kernels: this.#deps.kernels,
       host: { damaged, closed },
     });
   }
@@ -445,7 +446,7 @@ export class BlockStore {
         if (pack?.holeBytes !== holeBytes) await this.#trim(entry.directory);
       },
     };
-    return new BlockReader({ open, blockId: entry.id, kernels: this.#deps.kernels, host });
+    return new BlockReader({ open, blockId: entry.id, host });
   }
 
   #leave(entry: BlockEntry): void {
@@ -453,10 +454,10 @@ export class BlockStore {
     else this.#nudge();
   }
 
-  /** The file or pack of a block; null when it is in no tier. */
-  pathOf(id: BlockId): string | null {
+  /** Whether a read of the block will probably not wait for a device. */
+  isInMemory(id: BlockId): boolean {
     const entry = this.#tiers.get(id);
-    return entry === undefined ? null : this.#directoryOf(entry.directory).pathOf(entry);
+    return entry !== undefined && this.#directories.isInMemory(entry);
   }
 
   /** Keeps a block from being evicted until `release`. Null when it is in no tier. */
@@ -481,7 +482,7 @@ export class BlockStore {
     await this.recovery.inspect(blockId);
     while (this.#packed(blockId) !== null)
       if (signal.aborted || !(await this.#unpack(blockId).catch(unlessOfDisk))) return null;
-    return lend({ store: this, tiers: this.#tiers, slots: this.#deps.slots }, blockId, signal);
+    return lend({ store: this, tiers: this.#tiers }, blockId, signal);
   }
 
   /** @returns false when the block was removed, or is damaged */
@@ -568,8 +569,7 @@ export class BlockStore {
       return new BlockWriter({
         blockId,
         temp,
-        slots: this.#deps.slots,
-        checksums: new PageChecksumBuilder(this.#deps.kernels, base?.checksums),
+        checksums: new PageChecksumBuilder(base?.checksums),
         reservedBytes: reservation.bytes,
         expectedBytes: options.expectedBytes ?? 0,
         isSynced: this.#deps.options.isSynced,
@@ -586,10 +586,10 @@ export class BlockStore {
    * @throws RockpoolError RESOURCE_EXHAUSTED, ALREADY_EXISTS, or an error of the disk
    */
   async cachePages(pages: Pages): Promise<boolean> {
-    const { blockId, blockBytes, bytes, isLoad, isExtra = false } = pages;
+    const { blockId, blockBytes, pieces, isLoad, isExtra = false } = pages;
     if (!this.recovery.isListed)
       throw new RockpoolError("RESOURCE_EXHAUSTED", "The worker is still listing its blocks");
-    if (bytes.length < blockBytes) return this.partial.write(pages);
+    if (lengthOfAll(pieces) < blockBytes) return this.partial.write(pages);
     const options = {
       reserveBytes: blockBytes,
       isPinned: false,
@@ -598,41 +598,43 @@ export class BlockStore {
       isExtra,
     };
     const reservation = await this.#reserve(blockId, options);
-    if (isPackable(blockBytes)) await this.#cachePacked(reservation, bytes);
-    else await this.#cacheFile(await this.#writerFor(reservation, options, null), bytes);
+    if (isPackable(blockBytes)) {
+      using payload = dataPlane().pool.join(pieces);
+      await this.#cachePacked(reservation, payload);
+    } else await this.#cacheFile(await this.#writerFor(reservation, options, null), pieces);
     return true;
   }
 
   /** Packs a small block that is being written through. Throws like `createWriter`. */
   async cacheSmall(
     blockId: BlockId,
-    bytes: Uint8Array,
+    payload: Payload,
     options: Pick<WriterOptions, "place" | "waitSignal" | "waitMaxMs">,
   ): Promise<void> {
-    invariant(isPackable(bytes.length), "a small block fits into a pack");
+    invariant(isPackable(payload.length), "a small block fits into a pack");
     invariant(this.recovery.isListed, "a pack is recovered before it is written");
-    const room = { reserveBytes: bytes.length, isPinned: false, ...options };
-    await this.#cachePacked(await this.#reserve(blockId, room), bytes);
+    const room = { reserveBytes: payload.length, isPinned: false, ...options };
+    await this.#cachePacked(await this.#reserve(blockId, room), payload);
   }
 
-  async #cachePacked(reservation: Reservation, bytes: Uint8Array): Promise<void> {
+  async #cachePacked(reservation: Reservation, payload: Payload): Promise<void> {
     const { blockId, directory } = reservation;
     const files = this.#directoryOf(directory);
-    const pack = files.packs.forLength(bytes.length);
+    const pack = files.packs.forLength(payload.length);
     try {
-      await this.#reservations.fit(reservation, bytes.length, () => pack.add(blockId, bytes));
+      await this.#reservations.fit(reservation, payload.length, () => pack.add(blockId, payload));
     } catch (error) {
       this.#reservations.cancel(reservation);
       throw error;
     }
-    this.#commit(reservation, bytes.length);
+    this.#commit(reservation, payload.length);
     await this.partial.drop(blockId);
     if (files.spareBytes > 0) await this.#trim(directory);
   }
 
-  async #cacheFile(writer: BlockWriter, bytes: Uint8Array): Promise<void> {
+  async #cacheFile(writer: BlockWriter, pieces: readonly Payload[]): Promise<void> {
     try {
-      await writer.append(bytes);
+      for (const piece of pieces) await writer.append(piece);
       await writer.commit();
     } finally {
       await writer.abort();
@@ -697,8 +699,6 @@ export class BlockStore {
     const block = new LocalBlock({
       ...{ blockId, path, directory, mayOverflow, host: this.#hostOf(reservation, path) },
       ...{
-        kernels: this.#deps.kernels,
-        slots: this.#deps.slots,
         isSynced: this.#deps.options.isSynced,
       },
     });
@@ -752,8 +752,7 @@ export class BlockStore {
   addMissingChecksums(signal: AbortSignal): Promise<boolean> {
     const [tiers, directories, mover] = [this.#tiers, this.#directories, this.#mover];
     const openReader = (id: BlockId) => this.openReader(id);
-    const { slots } = this.#deps;
-    return addMissingChecksums({ tiers, directories, mover, slots, openReader }, signal);
+    return addMissingChecksums({ tiers, directories, mover, openReader }, signal);
   }
 
   // --- Removing

@@ -4,8 +4,6 @@
  */
 
 import type { BlockId } from "../../common/ids.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { Disk } from "./disk.ts";
@@ -68,8 +66,6 @@ export type TierStatus = {
 export type BlockStoreDeps = {
   readonly options: BlockStoreOptions;
   readonly disk: Disk;
-  readonly kernels: Kernels;
-  readonly slots: SlotPool;
   readonly files: FileStatePort;
   /** See `FileStates`. Left out: no writer displaces a block that may be the only replica. */
   readonly overwrittenBy?: (blockId: BlockId) => Promise<readonly BlockId[]>;

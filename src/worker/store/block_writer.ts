@@ -1,9 +1,8 @@
 /**
- * Writes one block: bytes are copied into a slot of kernel memory, get their checksums there, and
- * go from there to the file.
+ * Writes one block: bytes go to the file from the buffer in which they have arrived, and their
+ * checksums to the side file.
  *
- * A slot is held only while the disk writes it, not while the sender pauses: so slow senders cannot
- * occupy all slots. Only one call may run at a time, except `abort`, which may be called at any
+ * Only one call may run at a time, except `abort`, which may be called at any
  * time. `commit` or `abort` ends the writer. After a failed write only `copyTo` and `abort` are
  * possible.
  * @module
@@ -11,8 +10,9 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { TempFile } from "./block_meta.ts";
 import type { PlacementWish } from "./directory_quotas.ts";
 import type { DiskFile } from "./disk.ts";
@@ -44,7 +44,7 @@ export type WriterOptions = {
   readonly waitMaxMs?: number;
   /**
    * How long the block may become. While there is plenty of room, all of it is reserved at the
-   * start, which saves time. Otherwise it is reserved once the block is longer than a slot: so
+   * start, which saves time. Otherwise it is reserved once the block is longer than a chunk: so
    * small files do not wait for room that they never use, and large ones, once begun, do not wait
    * for each other.
    */
@@ -76,7 +76,6 @@ type State = "open" | "committing" | "committed" | "aborted";
 export class BlockWriter {
   readonly blockId: BlockId;
   readonly #temp: TempFile;
-  readonly #slots: SlotPool;
   readonly #checksums: PageChecksumBuilder;
   readonly #host: WriterHost;
   readonly #isSynced: boolean;
@@ -94,17 +93,15 @@ export class BlockWriter {
   constructor(options: {
     readonly blockId: BlockId;
     readonly temp: TempFile;
-    readonly slots: SlotPool;
     readonly checksums: PageChecksumBuilder;
     readonly host: WriterHost;
     readonly reservedBytes: number;
-    /** How long the block may become. So much is reserved once the block is longer than a slot. */
+    /** How long the block may become. So much is reserved once the block is longer than a chunk. */
     readonly expectedBytes: number;
     readonly isSynced: boolean;
   }) {
     this.blockId = options.blockId;
     this.#temp = options.temp;
-    this.#slots = options.slots;
     this.#checksums = options.checksums;
     this.#lengthBytes = options.checksums.lengthBytes;
     this.#host = options.host;
@@ -117,25 +114,12 @@ export class BlockWriter {
     return this.#lengthBytes;
   }
 
-  /**
-   * Appends bytes. The caller may reuse the memory when the promise resolves; the disk may still be
-   * writing then. Bytes in kernel memory are not copied, so this waits until they are written.
-   */
-  append(bytes: Uint8Array): Promise<void> {
+  /** The disk may still be writing when the promise resolves. */
+  append(payload: Payload): Promise<void> {
     return this.#exclusively(async () => {
-      for (let at = 0; at < bytes.length; at += SLOT_BYTES) {
-        const piece = bytes.subarray(at, at + SLOT_BYTES);
-        await this.#prepare(piece.length);
-        const offsetBytes = this.#slots.offsetOf(piece);
-        if (offsetBytes !== null) {
-          await this.#write(piece, offsetBytes);
-          continue;
-        }
-        const slot = this.#slots.take() ?? (await this.#slots.whenFree());
-        slot.bytes.set(piece);
-        const copy = slot.bytes.subarray(0, piece.length);
-        void this.#write(copy, slot.offsetBytes).then(() => this.#slots.release(slot));
-      }
+      await this.#prepare(payload.length);
+      await dataPlane().crcsOf(payload);
+      this.#write(payload.slice());
     });
   }
 
@@ -212,7 +196,7 @@ export class BlockWriter {
 
   async #prepare(lengthBytes: number): Promise<void> {
     const wanted = this.#lengthBytes + lengthBytes;
-    const isLong = wanted > SLOT_BYTES;
+    const isLong = wanted > CHUNK_BYTES;
     const missing = Math.max(wanted, isLong ? this.#expectedBytes : 0) - this.#reservedBytes;
     if (wanted > this.#reservedBytes) {
       await this.#host.extend(missing);
@@ -222,22 +206,23 @@ export class BlockWriter {
     if (this.#failure !== null) throw this.#failure;
   }
 
-  /** Writes bytes in kernel memory, which must not change before this resolves. Never rejects. */
-  #write(bytes: Uint8Array, offsetBytes: number): Promise<void> {
-    this.#checksums.append(offsetBytes, bytes.length);
+  /** Takes over the reference. */
+  #write(payload: Payload): void {
+    const { bytes } = payload;
+    this.#checksums.append(payload);
     const position = this.#lengthBytes;
     this.#lengthBytes += bytes.length;
-    const written = this.#host
+    const written: Promise<void> = this.#host
       .fit(bytes.length, () => this.#temp.file.write(bytes, position))
       .catch((error: unknown) => {
         // The next call throws it: nobody awaits this promise by itself.
         this.#failure ??= error;
       })
       .finally(() => {
+        payload.release();
         this.#inFlight.splice(this.#inFlight.indexOf(written), 1);
       });
     this.#inFlight.push(written);
-    return written;
   }
 
   async #settle(): Promise<void> {

@@ -7,7 +7,6 @@ import { dirname } from "node:path";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isPartialId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import { BlockDirectory } from "./block_meta.ts";
@@ -47,7 +46,6 @@ export class Directories {
   constructor(deps: {
     readonly options: BlockStoreOptions;
     readonly disk: Disk;
-    readonly kernels: Kernels;
     readonly clock: Clock;
     readonly quotas: DirectoryQuotas;
     readonly onFailing: (directory: number, error: RockpoolError) => void;
@@ -76,7 +74,7 @@ export class Directories {
         if (error.status === "DATA_LOSS") this.#damaged.add(index);
         if (this.#faults[index]?.record() === true) deps.onFailing(index, error);
       });
-      return new BlockDirectory({ path, disk, kernels: deps.kernels, isSynced });
+      return new BlockDirectory({ path, disk, isSynced });
     });
   }
 
@@ -136,6 +134,11 @@ export class Directories {
   }
 
   /** @throws RockpoolError DATA_LOSS when its checksums are not those of the block */
+  /** Whether a block is probably in the system's page cache. */
+  isInMemory({ directory, cacheMark = -Infinity }: BlockEntry): boolean {
+    return this.#caches[directory]?.holds(cacheMark) === true;
+  }
+
   async open({ id, directory: index, lengthBytes, cacheMark }: BlockEntry): Promise<OpenBlock> {
     const directory = this.at(index);
     if (isPartialId(id)) {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";
 import { sequenceOfSerial } from "../../common/revisions.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import type { BlockStore } from "./block_store.ts";
 import { unlessOfDisk } from "./disk.ts";
 import {
@@ -25,7 +26,7 @@ async function extend(store: BlockStore, block = longer): Promise<boolean> {
   const writer = await store.createExtension(block);
   if (writer === null) return false;
   try {
-    await writer.append(BYTES.subarray(base.lengthBytes));
+    await writer.append(Payload.of(BYTES.subarray(base.lengthBytes)));
     await writer.commit();
     return true;
   } finally {

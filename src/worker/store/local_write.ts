@@ -5,9 +5,8 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import type { WriterHost } from "./block_writer.ts";
 import type { DiskFile } from "./disk.ts";
@@ -24,8 +23,6 @@ export type LocalBlockParts = {
   readonly blockId: BlockId;
   readonly directory: BlockDirectory;
   readonly host: LocalWriterHost;
-  readonly kernels: Kernels;
-  readonly slots: SlotPool;
   readonly isSynced: boolean;
   /** Whether the client sends the rest to the worker when it is refused more room. */
   readonly mayOverflow: boolean;
@@ -61,7 +58,7 @@ export class LocalBlock {
   async makeFree(lengthBytes: number): Promise<void> {
     const { host, directory, mayOverflow } = this.#parts;
     // The checksums need room, too, and at the commit the client cannot go on elsewhere.
-    const bytes = lengthBytes + (mayOverflow ? SLOT_BYTES : 0);
+    const bytes = lengthBytes + (mayOverflow ? CHUNK_BYTES : 0);
     try {
       await host.fit(bytes, () => directory.requireFree(bytes, this.path));
     } catch (error) {
@@ -82,7 +79,7 @@ export class LocalBlock {
    * Writes bytes that the client sends instead of writing them by itself.
    * @throws RockpoolError RESOURCE_EXHAUSTED
    */
-  async write(bytes: Uint8Array, positionBytes: number): Promise<void> {
+  async write({ bytes }: Payload, positionBytes: number): Promise<void> {
     const { host } = this.#parts;
     const file = await this.#openRest();
     const missing = positionBytes + bytes.length - host.reservedBytes();
@@ -119,7 +116,7 @@ export class LocalBlock {
       const missing = lengthBytes - host.reservedBytes();
       if (missing > 0) await host.extend(missing);
       if (isSynced) await file.sync();
-      return await checksumsOfFile(blockId, file, lengthBytes, this.#parts);
+      return await checksumsOfFile(blockId, file, lengthBytes);
     } finally {
       await file.close();
     }

@@ -5,7 +5,6 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { BlockMover } from "./block_mover.ts";
 import { type BlockReader, readAll } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
@@ -15,7 +14,6 @@ export type MissingChecksumsParts = {
   readonly tiers: StorageTiers;
   readonly directories: Directories;
   readonly mover: BlockMover;
-  readonly slots: SlotPool;
   readonly openReader: (id: BlockId) => Promise<BlockReader | null>;
 };
 
@@ -48,7 +46,7 @@ async function addTo(
     const reader = await parts.openReader(id);
     if (reader === null) return true;
     try {
-      const isWhole = await readAll(reader, parts.slots, signal);
+      const isWhole = await readAll(reader, signal);
       const entry = tiers.get(id); // null when the master had it removed meanwhile
       if (isWhole && entry !== undefined)
         await directories.at(entry.directory).addChecksums(reader.checksums);

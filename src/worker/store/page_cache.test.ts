@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import { PageCache } from "./page_cache.ts";
@@ -88,22 +88,22 @@ function countingDisk(freeBytes: number) {
   return { disk, counts };
 }
 
-test("short reads of a new block run at once, long ones and those after a restart do not", async () => {
+test("reads of a new block run at once, the first one after a restart does not", async () => {
   await inFolder(async (folder) => {
-    const bytes = pattern(SLOT_BYTES, 7);
+    const bytes = pattern(CHUNK_BYTES, 7);
     const { disk, counts } = countingDisk(1024 * MIB);
     const store = await open(folder, disk);
     await write(store, id(1), bytes);
     assert.deepEqual(await read(store, id(1), 70_000, 140_000), bytes.subarray(70_000, 140_000));
     assert.deepEqual(counts, { now: 1, later: 0 });
     assert.deepEqual(await read(store, id(1)), bytes);
-    assert.deepEqual(counts, { now: 1, later: 1 });
+    assert.deepEqual(counts, { now: 2, later: 0 });
     await store.close();
 
     const reopened = await open(folder, disk);
     for (const expected of [
-      { now: 1, later: 2 },
-      { now: 2, later: 2 },
+      { now: 2, later: 1 },
+      { now: 3, later: 1 },
     ]) {
       assert.deepEqual(await read(reopened, id(1), 10, 20), bytes.subarray(10, 20));
       assert.deepEqual(counts, expected);

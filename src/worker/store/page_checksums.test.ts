@@ -4,8 +4,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { DecodeError } from "../../common/bytes.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
-import { openKernels } from "../../kernels/load.ts";
-import { arenaBytesOf, SlotPool } from "../../kernels/slot_pool.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import {
   decodePageChecksums,
   encodePageChecksums,
@@ -13,9 +13,7 @@ import {
   PageChecksumBuilder,
 } from "./page_checksums.ts";
 
-const kernels = openKernels({ flavour: "js", arenaBytes: arenaBytesOf(1) });
-const slot = new SlotPool(kernels).take();
-assert.ok(slot !== null);
+const { kernel } = dataPlane();
 
 test("PageChecksumBuilder gives the same checksums however the bytes are cut", () => {
   fc.assert(
@@ -24,21 +22,22 @@ test("PageChecksumBuilder gives the same checksums however the bytes are cut", (
       fc.integer({ min: 1, max: 255 }),
       (pieces, factor) => {
         const lengthBytes = pieces.reduce((sum, piece) => sum + piece, 0);
-        for (let i = 0; i < lengthBytes; i++) slot.bytes[i] = (i * factor) >> 3;
-        const builder = new PageChecksumBuilder(kernels);
+        const block = Buffer.alloc(lengthBytes).map((_, at) => (at * factor) >> 3);
+        const builder = new PageChecksumBuilder();
         let at = 0;
         for (const piece of pieces) {
-          builder.append(slot.offsetBytes + at, piece);
+          const bytes = block.subarray(at, at + piece);
+          builder.append(Payload.of(bytes, piece % 2 === 0 ? kernel.pageCrcs(bytes) : null));
           at += piece;
         }
         const checksums = builder.finish(7n);
         assert.equal(checksums.crcs.length, Math.ceil(lengthBytes / PAGE_BYTES));
         for (const [page, crc] of checksums.crcs.entries()) {
-          const bytes = slot.bytes.subarray(
+          const bytes = block.subarray(
             page * PAGE_BYTES,
             Math.min(lengthBytes, (page + 1) * PAGE_BYTES),
           );
-          assert.equal(crc, kernels.crc32c(bytes));
+          assert.equal(crc, kernel.crc32c(bytes));
         }
       },
     ),
@@ -47,38 +46,32 @@ test("PageChecksumBuilder gives the same checksums however the bytes are cut", (
 });
 
 test("decodePageChecksums() refuses every flipped bit and every cut of a side file", () => {
-  const bytes = encodePageChecksums(
-    { blockId: 12345n, lengthBytes: 100_000, crcs: Uint32Array.of(1, 0xffff_ffff) },
-    kernels,
-  );
-  assert.equal(decodePageChecksums(bytes, kernels).lengthBytes, 100_000);
+  const bytes = encodePageChecksums({
+    blockId: 12345n,
+    lengthBytes: 100_000,
+    crcs: Uint32Array.of(1, 0xffff_ffff),
+  });
+  assert.equal(decodePageChecksums(bytes).lengthBytes, 100_000);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = bytes.slice();
     flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
-    assert.throws(() => decodePageChecksums(flipped, kernels), DecodeError);
+    assert.throws(() => decodePageChecksums(flipped), DecodeError);
   }
   for (let length = 0; length < bytes.length; length++)
-    assert.throws(() => decodePageChecksums(bytes.subarray(0, length), kernels), DecodeError);
+    assert.throws(() => decodePageChecksums(bytes.subarray(0, length)), DecodeError);
 });
 
 test("firstDamagedPage() finds the page of any flipped bit", () => {
   const lengthBytes = 3 * PAGE_BYTES + 17;
-  for (let i = 0; i < lengthBytes; i++) slot.bytes[i] = i * 31;
-  const builder = new PageChecksumBuilder(kernels);
-  builder.append(slot.offsetBytes, lengthBytes);
-  const checksums = builder.finish(1n);
-  const range = { offsetBytes: slot.offsetBytes, lengthBytes, firstPage: 0 };
-  const scratch = new Uint32Array(16);
-  assert.equal(firstDamagedPage(kernels, checksums, range, scratch), -1);
+  const block = Buffer.alloc(lengthBytes).map((_, at) => at * 31);
+  const checksums = { blockId: 1n, lengthBytes, crcs: kernel.pageCrcs(block) };
+  assert.equal(firstDamagedPage(checksums, 1, checksums.crcs.slice(1)), -1);
   fc.assert(
     fc.property(fc.integer({ min: 0, max: lengthBytes * 8 - 1 }), (bit) => {
-      const at = bit >> 3;
-      slot.bytes[at] = (slot.bytes[at] as number) ^ (1 << (bit & 7));
-      assert.equal(
-        firstDamagedPage(kernels, checksums, range, scratch),
-        Math.floor(at / PAGE_BYTES),
+      const found = kernel.pageCrcs(
+        block.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
       );
-      slot.bytes[at] = (slot.bytes[at] as number) ^ (1 << (bit & 7));
+      assert.equal(firstDamagedPage(checksums, 0, found), Math.floor(bit / 8 / PAGE_BYTES));
     }),
     { numRuns: 50 },
   );
@@ -86,7 +79,7 @@ test("firstDamagedPage() finds the page of any flipped bit", () => {
 
 test("a side file of version 1 can still be decoded", () => {
   const bytes = readFileSync("test/fixtures/worker/page_checksums_v1.bin");
-  assert.deepEqual(decodePageChecksums(bytes, kernels), {
+  assert.deepEqual(decodePageChecksums(bytes), {
     blockId: 50331648n,
     lengthBytes: 2 * PAGE_BYTES + 1,
     crcs: Uint32Array.of(0xe306_9283, 0, 0xdead_beef),

@@ -1,8 +1,9 @@
 /**
  * Checksums of a block's pages, and the side file that keeps them.
  *
- * One CRC-32C for each page of 64 KiB; the last page may be shorter. Checksums are computed when
- * bytes enter the worker, and checked before bytes leave it. The side file, little-endian:
+ * One CRC-32C for each page of 64 KiB; the last page may be shorter. Checksums come with the
+ * bytes, or are computed when these enter the worker, and are checked before bytes leave it.
+ * The side file, little-endian:
  *
  *     offset  size  what
  *     0       8     magic "RPPAGES1"
@@ -21,7 +22,9 @@
 import { DecodeError } from "../../common/bytes.ts";
 import { invariant } from "../../common/invariant.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
+import { pageCountOf } from "../../kernels/block_kernel.ts";
 
 const MAGIC = 0x3153_4547_4150_5052n; // "RPPAGES1" read as little-endian 64 bits
 const HEADER_BYTES = 32;
@@ -44,10 +47,6 @@ export function unknownChecksums(blockId: bigint, lengthBytes: number): PageChec
   return { blockId, lengthBytes, crcs: new Uint32Array(pages), known: new Uint8Array(pages) };
 }
 
-export function pageCountOf(lengthBytes: number): number {
-  return Math.ceil(lengthBytes / PAGE_BYTES);
-}
-
 /** Length of the side file of a block. */
 export function sideFileBytes(lengthBytes: number): number {
   return HEADER_BYTES + 4 * pageCountOf(lengthBytes) + FOOTER_BYTES;
@@ -58,13 +57,11 @@ export function sideFileBytes(lengthBytes: number): number {
  * any size.
  */
 export class PageChecksumBuilder {
-  readonly #kernels: Kernels;
   #crcs = new Uint32Array(64);
   #lengthBytes = 0;
 
   /** @param prefix the checksums of bytes that the block already has */
-  constructor(kernels: Kernels, prefix?: PageChecksums) {
-    this.#kernels = kernels;
+  constructor(prefix?: PageChecksums) {
     if (prefix === undefined) return;
     this.#crcs = prefix.crcs.slice();
     this.#lengthBytes = prefix.lengthBytes;
@@ -74,8 +71,10 @@ export class PageChecksumBuilder {
     return this.#lengthBytes;
   }
 
-  /** Adds the next bytes of the block, which lie in kernel memory. */
-  append(offsetBytes: number, lengthBytes: number): void {
+  /** Adds the next bytes of the block. Their own checksums serve, if they begin with a page. */
+  append(payload: Payload): void {
+    const { kernel } = dataPlane();
+    const { bytes, length: lengthBytes } = payload;
     const pages = pageCountOf(this.#lengthBytes + lengthBytes);
     if (pages > this.#crcs.length) {
       const grown = new Uint32Array(Math.max(pages, this.#crcs.length * 2));
@@ -87,17 +86,11 @@ export class PageChecksumBuilder {
     if (head > 0) {
       const page = Math.floor(this.#lengthBytes / PAGE_BYTES);
       const before = this.#crcs[page] as number; // page < crcs.length, grown above
-      this.#crcs[page] = this.#kernels.crc32cInMemory(offsetBytes, head, before);
+      this.#crcs[page] = kernel.crc32c(bytes.subarray(0, head), before);
     }
     if (lengthBytes > head) {
-      const first = (this.#lengthBytes + head) / PAGE_BYTES;
-      const rest = lengthBytes - head;
-      this.#kernels.pageCrcsInMemory(
-        offsetBytes + head,
-        rest,
-        PAGE_BYTES,
-        this.#crcs.subarray(first),
-      );
+      const crcs = (head === 0 && payload.crcs) || kernel.pageCrcs(bytes.subarray(head));
+      this.#crcs.set(crcs, (this.#lengthBytes + head) / PAGE_BYTES);
     }
     this.#lengthBytes += lengthBytes;
   }
@@ -109,7 +102,7 @@ export class PageChecksumBuilder {
 }
 
 /** Encodes the side file. */
-export function encodePageChecksums(checksums: PageChecksums, kernels: Kernels): Uint8Array {
+export function encodePageChecksums(checksums: PageChecksums): Uint8Array {
   const { blockId, lengthBytes, crcs } = checksums;
   invariant(crcs.length === pageCountOf(lengthBytes), "every page of a block has a checksum");
   const bytes = new Uint8Array(sideFileBytes(lengthBytes));
@@ -121,12 +114,12 @@ export function encodePageChecksums(checksums: PageChecksums, kernels: Kernels):
   view.setBigUint64(24, BigInt(lengthBytes), true);
   for (const [page, crc] of crcs.entries()) view.setUint32(HEADER_BYTES + 4 * page, crc, true);
   const end = HEADER_BYTES + 4 * crcs.length;
-  view.setUint32(end, kernels.crc32c(bytes.subarray(0, end)), true);
+  view.setUint32(end, dataPlane().kernel.crc32c(bytes.subarray(0, end)), true);
   return bytes;
 }
 
 /** @throws DecodeError when the bytes are not exactly one whole, undamaged side file */
-export function decodePageChecksums(bytes: Uint8Array, kernels: Kernels): PageChecksums {
+export function decodePageChecksums(bytes: Uint8Array): PageChecksums {
   if (bytes.length < HEADER_BYTES + FOOTER_BYTES)
     throw new DecodeError(`A checksum file has ${bytes.length} B, fewer than its header`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -135,7 +128,7 @@ export function decodePageChecksums(bytes: Uint8Array, kernels: Kernels): PageCh
   const end = HEADER_BYTES + 4 * pages;
   if (bytes.length !== end + FOOTER_BYTES)
     throw new DecodeError(`A checksum file of ${pages} pages has ${bytes.length} B`);
-  if (kernels.crc32c(bytes.subarray(0, end)) !== view.getUint32(end, true))
+  if (dataPlane().kernel.crc32c(bytes.subarray(0, end)) !== view.getUint32(end, true))
     throw new DecodeError("A checksum file does not match its own checksum");
   const lengthBytes = Number(view.getBigUint64(24, true));
   if (view.getUint32(8, true) !== PAGE_BYTES || pages !== pageCountOf(lengthBytes))
@@ -146,45 +139,19 @@ export function decodePageChecksums(bytes: Uint8Array, kernels: Kernels): PageCh
   return { blockId: view.getBigUint64(16, true), lengthBytes, crcs };
 }
 
-/** Whole pages in kernel memory; `firstPage` is the number of the one at `offsetBytes`. */
-type PageRange = {
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-  readonly firstPage: number;
-};
-
-/** Notes the checksums of pages that had none. */
-export function learnChecksums(
-  kernels: Kernels,
-  { crcs, known }: PageChecksums,
-  { offsetBytes, lengthBytes, firstPage }: PageRange,
-): void {
-  if (known === undefined) return;
-  const found = new Uint32Array(pageCountOf(lengthBytes));
-  kernels.pageCrcsInMemory(offsetBytes, lengthBytes, PAGE_BYTES, found);
-  for (const [at, crc] of found.entries()) {
-    const page = firstPage + at;
-    if (known[page] === 1) continue;
-    known[page] = 1;
-    crcs[page] = crc;
-  }
-}
-
 /**
- * Compares whole pages in kernel memory with their stored checksums.
- * @param scratch at least as many numbers as there are pages
+ * Compares the checksums of pages with the stored ones. Pages that had none get these.
  * @returns the first page that differs, or -1
  */
 export function firstDamagedPage(
-  kernels: Kernels,
-  checksums: PageChecksums,
-  range: PageRange,
-  scratch: Uint32Array,
+  { crcs, known }: PageChecksums,
+  firstPage: number,
+  found: Uint32Array,
 ): number {
-  const { offsetBytes, lengthBytes, firstPage } = range;
-  const count = kernels.pageCrcsInMemory(offsetBytes, lengthBytes, PAGE_BYTES, scratch);
-  learnChecksums(kernels, checksums, range);
-  for (let page = 0; page < count; page++)
-    if (scratch[page] !== checksums.crcs[firstPage + page]) return firstPage + page;
+  for (let at = 0, page = firstPage; at < found.length; at++, page++) {
+    const crc = found[at] as number; // within it
+    if (known?.[page] === 0) [known[page], crcs[page]] = [1, crc];
+    if (crcs[page] !== crc) return page;
+  }
   return -1;
 }

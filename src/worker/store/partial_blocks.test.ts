@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { partialIdOf } from "../../common/ids.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import type { BlockStore } from "./block_store.ts";
 import { unlessOfDisk } from "./disk.ts";
 import { decodePageTable } from "./partial_files.ts";
 import {
   id,
   inFolder,
-  kernels,
   killedAfter,
   listing,
   open,
@@ -28,7 +28,7 @@ function cachePage(store: BlockStore, page: number, { isExtra = false } = {}) {
     blockId: id(1),
     blockBytes: BLOCK.length,
     startBytes,
-    bytes,
+    pieces: [Payload.of(bytes)],
     isLoad: false,
     isExtra,
   });
@@ -63,7 +63,7 @@ test("the page table of version 1 is written and read as in its fixture", () =>
     for (const page of [0, 2]) await cachePage(store, page);
     await store.close();
     assert.deepEqual(readFileSync(sideFile(folder, partialIdOf(id(1)))), readFileSync(FIXTURE));
-    const { pages } = decodePageTable(readFileSync(FIXTURE), kernels);
+    const { pages } = decodePageTable(readFileSync(FIXTURE));
     assert.deepEqual([pages.has(0), pages.has(1), pages.bytes], [true, false, PAGE_BYTES + 100]);
   }));
 

@@ -10,6 +10,7 @@ import { isRockpoolError } from "../../common/errors.ts";
 import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
+import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
@@ -26,7 +27,7 @@ export type Pages = {
   readonly blockId: BlockId;
   readonly blockBytes: number;
   readonly startBytes: number;
-  readonly bytes: Uint8Array;
+  readonly pieces: readonly Payload[];
   /** Whether the whole block is being loaded on request. */
   readonly isLoad: boolean;
   /** Whether a read has brought them from a peer. */
@@ -92,8 +93,8 @@ export class PartialBlocks {
    * @throws RockpoolError RESOURCE_EXHAUSTED, ALREADY_EXISTS, or an error of the disk
    */
   write(pages: Pages): Promise<boolean> {
-    const { blockId, blockBytes, startBytes, bytes } = pages;
-    const endBytes = startBytes + bytes.length;
+    const { blockId, blockBytes, startBytes, pieces } = pages;
+    const endBytes = startBytes + lengthOfAll(pieces);
     invariant(startBytes % PAGE_BYTES === 0, "cached bytes begin with a page");
     invariant(endBytes % PAGE_BYTES === 0 || endBytes === blockBytes, "cached pages are whole");
     const written = Promise.resolve(this.#writes.get(blockId)).then(() => this.#write(pages));
@@ -126,14 +127,14 @@ export class PartialBlocks {
   }
 
   /** Finds or creates the entry, and becomes a user of it. */
-  async #use({ blockId, blockBytes, bytes, isLoad, isExtra = false }: Pages): Promise<BlockEntry> {
+  async #use({ blockId, blockBytes, pieces, isLoad, isExtra = false }: Pages): Promise<BlockEntry> {
     const { tiers, directories, reservations, commit } = this.#parts;
     const id = partialIdOf(blockId);
     if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
     let entry = tiers.get(id);
     if (entry === undefined) {
       const reservation = await reservations.open(id, {
-        reserveBytes: isLoad ? blockBytes : bytes.length,
+        reserveBytes: isLoad ? blockBytes : lengthOfAll(pieces),
         place: { expectedBytes: blockBytes },
         isPinned: false,
         isInUfs: true,
@@ -156,7 +157,8 @@ export class PartialBlocks {
     return entry;
   }
 
-  async #fill(entry: BlockEntry, checksums: PageChecksums, { startBytes, bytes }: Pages) {
+  async #fill(entry: BlockEntry, checksums: PageChecksums, { startBytes, pieces }: Pages) {
+    const lengthBytes = lengthOfAll(pieces);
     const { tiers, directories, reservations } = this.#parts;
     const cached = this.#pages.get(entry);
     invariant(cached !== undefined, "a partial block has a set of pages");
@@ -164,9 +166,9 @@ export class PartialBlocks {
     const firstPage = startBytes / PAGE_BYTES;
     const growth = reservations.beside(entry);
     try {
-      await reservations.extend(growth, bytes.length);
-      const crcs = await reservations.fit(growth, bytes.length, () =>
-        files.write(firstPage, bytes),
+      await reservations.extend(growth, lengthBytes);
+      const crcs = await reservations.fit(growth, lengthBytes, () =>
+        files.write(firstPage, pieces),
       );
       checksums.crcs.set(crcs, firstPage);
       for (const at of crcs.keys()) cached.add(firstPage + at);

@@ -19,13 +19,14 @@ import { DecodeError } from "../../common/bytes.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
+import { PAGE_ENTRY_BYTES, pageCountOf } from "../../kernels/block_kernel.ts";
 import type { Disk, DiskFile, OpenMode } from "./disk.ts";
-import { type PageChecksums, pageCountOf } from "./page_checksums.ts";
+import { PageChecksumBuilder, type PageChecksums } from "./page_checksums.ts";
 
 const MAGIC = "RPPARTS1";
 const HEADER_BYTES = 32;
-const ENTRY_BYTES = 8;
 
 /** The cached pages of a block. */
 export class PageSet {
@@ -33,9 +34,13 @@ export class PageSet {
   readonly #bits: Uint8Array;
   #bytes = 0;
 
-  constructor(blockBytes: number) {
+  /** @param bitmap of the pages that are cached already */
+  constructor(blockBytes: number, bitmap: Uint8Array = new Uint8Array(0)) {
     this.blockBytes = blockBytes;
     this.#bits = new Uint8Array(Math.ceil(pageCountOf(blockBytes) / 8));
+    for (const [at, byte] of bitmap.entries())
+      for (let bits = byte, page = 8 * at; bits !== 0; bits >>= 1, page++)
+        if (bits & 1) this.add(page);
   }
 
   get bytes(): number {
@@ -62,42 +67,32 @@ export class PageSet {
 
 export type PageTable = { readonly checksums: PageChecksums; readonly pages: PageSet };
 
-function emptyTable(id: BlockId, blockBytes: number, kernels: Kernels): Buffer {
-  const table = Buffer.alloc(HEADER_BYTES + ENTRY_BYTES * pageCountOf(blockBytes));
+function emptyTable(id: BlockId, blockBytes: number): Buffer {
+  const table = Buffer.alloc(HEADER_BYTES + PAGE_ENTRY_BYTES * pageCountOf(blockBytes));
   table.write(MAGIC, "latin1");
   table.writeBigUInt64LE(id, 8);
   table.writeBigUInt64LE(BigInt(blockBytes), 16);
   table.writeUInt32LE(PAGE_BYTES, 24);
-  table.writeUInt32LE(kernels.crc32c(table.subarray(0, 28)), 28);
+  table.writeUInt32LE(dataPlane().kernel.crc32c(table.subarray(0, 28)), 28);
   return table;
 }
 
-function encodeEntries(crcs: Uint32Array): Buffer {
-  const entries = Buffer.alloc(ENTRY_BYTES * crcs.length);
-  for (const [at, crc] of crcs.entries()) {
-    entries.writeUInt32LE(crc, ENTRY_BYTES * at);
-    entries.writeInt32LE(~crc, ENTRY_BYTES * at + 4);
-  }
-  return entries;
-}
-
 /** @throws DecodeError when the header is damaged, or the table has another length */
-export function decodePageTable(bytes: Uint8Array, kernels: Kernels): PageTable {
+export function decodePageTable(bytes: Uint8Array): PageTable {
   const table = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (table.length < HEADER_BYTES || table.toString("latin1", 0, 8) !== MAGIC)
     throw new DecodeError("Not a page table");
-  if (kernels.crc32c(table.subarray(0, 28)) !== table.readUInt32LE(28))
+  if (dataPlane().kernel.crc32c(table.subarray(0, 28)) !== table.readUInt32LE(28))
     throw new DecodeError("A page table does not match its own checksum");
   const lengthBytes = Number(table.readBigUInt64LE(16));
   const count = pageCountOf(lengthBytes);
-  if (table.readUInt32LE(24) !== PAGE_BYTES || table.length !== HEADER_BYTES + ENTRY_BYTES * count)
+  if (
+    table.readUInt32LE(24) !== PAGE_BYTES ||
+    table.length !== HEADER_BYTES + PAGE_ENTRY_BYTES * count
+  )
     throw new DecodeError(`A page table has ${table.length} B for a block of ${lengthBytes} B`);
-  const pages = new PageSet(lengthBytes);
-  const crcs = new Uint32Array(count);
-  for (let page = 0, at = HEADER_BYTES; page < count; page++, at += ENTRY_BYTES) {
-    crcs[page] = table.readUInt32LE(at);
-    if (table.readInt32LE(at) === ~table.readInt32LE(at + 4)) pages.add(page);
-  }
+  const { crcs, bitmap } = dataPlane().kernel.decodePageTable(table.subarray(HEADER_BYTES));
+  const pages = new PageSet(lengthBytes, bitmap);
   return { pages, checksums: { blockId: table.readBigUInt64LE(8), lengthBytes, crcs } };
 }
 
@@ -107,30 +102,33 @@ export class PartialFiles {
   readonly #id: BlockId;
   readonly #paths: Paths;
   readonly #disk: Disk;
-  readonly #kernels: Kernels;
 
-  constructor(id: BlockId, paths: Paths, disk: Disk, kernels: Kernels) {
+  constructor(id: BlockId, paths: Paths, disk: Disk) {
     this.#id = id;
     this.#paths = paths;
     this.#disk = disk;
-    this.#kernels = kernels;
   }
 
   async create(blockBytes: number): Promise<void> {
-    const table = emptyTable(this.#id, blockBytes, this.#kernels);
+    const table = emptyTable(this.#id, blockBytes);
     await this.#disk.writeAll(this.#paths.table, table, false);
     await this.#using(this.#paths.data, "create", (file) => file.truncate(blockBytes));
   }
 
   /** Writes whole pages. @returns their checksums */
-  async write(firstPage: number, bytes: Uint8Array): Promise<Uint32Array> {
-    const crcs = new Uint32Array(pageCountOf(bytes.length)).map((_, page) =>
-      this.#kernels.crc32c(bytes.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES)),
-    );
+  async write(firstPage: number, pieces: readonly Payload[]): Promise<Uint32Array> {
+    const builder = new PageChecksumBuilder();
     const { data, table } = this.#paths;
-    await this.#using(data, "reuse", (file) => file.write(bytes, firstPage * PAGE_BYTES));
+    await this.#using(data, "reuse", async (file) => {
+      for (const piece of pieces) {
+        await file.write(piece.bytes, firstPage * PAGE_BYTES + builder.lengthBytes);
+        builder.append(piece);
+      }
+    });
+    const { crcs } = builder.finish(this.#id);
+    const entries = dataPlane().kernel.encodePageTable(crcs);
     await this.#using(table, "reuse", (file) =>
-      file.write(encodeEntries(crcs), HEADER_BYTES + ENTRY_BYTES * firstPage),
+      file.write(entries, HEADER_BYTES + PAGE_ENTRY_BYTES * firstPage),
     );
     return crcs;
   }
@@ -142,7 +140,7 @@ export class PartialFiles {
   /** @throws RockpoolError DATA_LOSS when the table is damaged, NOT_FOUND when there is none */
   async readTable(): Promise<PageTable> {
     try {
-      const table = decodePageTable(await this.#disk.readAll(this.#paths.table), this.#kernels);
+      const table = decodePageTable(await this.#disk.readAll(this.#paths.table));
       if (table.checksums.blockId !== this.#id) throw new DecodeError("It is of another block");
       return table;
     } catch (error) {

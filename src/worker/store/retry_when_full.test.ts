@@ -3,7 +3,7 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import type { BlockStore } from "./block_store.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
@@ -71,8 +71,8 @@ async function writeMany(store: BlockStore, count: number, lengthBytes: number):
 
 for (const [lengthBytes, quota] of [
   [100, 40 * DISK_PAGE_BYTES],
-  [70_000, SLOT_BYTES],
-  [SLOT_BYTES, quotaBytes],
+  [70_000, CHUNK_BYTES],
+  [CHUNK_BYTES, quotaBytes],
 ] as const)
   test(`blocks of ${lengthBytes} B are evicted when the disk is full before the quota is`, () =>
     inFolder(async (folder) => {
@@ -88,13 +88,13 @@ for (const [lengthBytes, quota] of [
 test("a full disk whose blocks are all needed refuses writes, and loses no block", () =>
   inFolder(async (folder) => {
     const store = await open(folder, diskOf(folder), quotaBytes, false, allNeeded);
-    await writeMany(store, 7, SLOT_BYTES);
-    await assert.rejects(write(store, id(8), pattern(SLOT_BYTES, 8), false, SLOT_BYTES), {
+    await writeMany(store, 7, CHUNK_BYTES);
+    await assert.rejects(write(store, id(8), pattern(CHUNK_BYTES, 8), false, CHUNK_BYTES), {
       status: "RESOURCE_EXHAUSTED",
       message: /ENOSPC/,
     });
     assert.equal(store.blockIds().length, 7);
-    assert.equal(store.usedBytes, 7 * SLOT_BYTES);
+    assert.equal(store.usedBytes, 7 * CHUNK_BYTES);
     await store.close();
   }));
 
@@ -102,28 +102,28 @@ test("createLocal() makes room on the disk before the client gets the path", () 
   inFolder(async (folder) => {
     const disk = diskOf(folder);
     const store = await open(folder, disk);
-    await writeMany(store, 7, SLOT_BYTES);
-    const local = await store.createLocal(id(8), { reserveBytes: SLOT_BYTES, isPinned: false });
-    assert.ok((await disk.freeBytes(folder.path)) >= SLOT_BYTES);
-    writeFileSync(local.path, pattern(SLOT_BYTES, 8));
-    await local.reserve(SLOT_BYTES);
-    assert.ok((await disk.freeBytes(folder.path)) >= SLOT_BYTES);
+    await writeMany(store, 7, CHUNK_BYTES);
+    const local = await store.createLocal(id(8), { reserveBytes: CHUNK_BYTES, isPinned: false });
+    assert.ok((await disk.freeBytes(folder.path)) >= CHUNK_BYTES);
+    writeFileSync(local.path, pattern(CHUNK_BYTES, 8));
+    await local.reserve(CHUNK_BYTES);
+    assert.ok((await disk.freeBytes(folder.path)) >= CHUNK_BYTES);
     await local.commit();
-    assert.deepEqual(await read(store, id(8)), pattern(SLOT_BYTES, 8));
+    assert.deepEqual(await read(store, id(8)), pattern(CHUNK_BYTES, 8));
     await store.close();
   }));
 
 test("createLocal() leaves the room on the disk that other clients have reserved and not written", () =>
   inFolder(async (folder) => {
-    const disk = diskOf(folder, 6.5 * SLOT_BYTES);
+    const disk = diskOf(folder, 6.5 * CHUNK_BYTES);
     const store = await open(folder, disk);
-    await writeMany(store, 5, SLOT_BYTES);
+    await writeMany(store, 5, CHUNK_BYTES);
     const begin = (n: number) =>
-      store.createLocal(id(n), { reserveBytes: SLOT_BYTES, isPinned: false });
+      store.createLocal(id(n), { reserveBytes: CHUNK_BYTES, isPinned: false });
     const written = await begin(6);
-    writeFileSync(written.path, pattern(SLOT_BYTES, 6));
+    writeFileSync(written.path, pattern(CHUNK_BYTES, 6));
     const locals = [written, await begin(7), await begin(8)];
-    assert.ok((await disk.freeBytes(folder.path)) >= 2 * SLOT_BYTES);
+    assert.ok((await disk.freeBytes(folder.path)) >= 2 * CHUNK_BYTES);
     assert.equal(store.blockIds().length, 3, "no more gives way than must");
     for (const local of locals) await local.abort();
     await store.close();

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { dataFile, id, inFolder, open, pattern, write } from "./store_fixture.ts";
 
 const { signal } = new AbortController();
 
 test("a block whose file has other bytes after a restart is not lent to a client", () =>
   inFolder(async (folder) => {
-    const bytes = pattern(SLOT_BYTES + 5, 1);
+    const bytes = pattern(CHUNK_BYTES + 5, 1);
     const before = await open(folder);
     for (const block of [id(1), id(2)]) await write(before, block, bytes);
     await before.close();
-    const torn = Buffer.concat([bytes.subarray(0, SLOT_BYTES), Buffer.alloc(5)]);
+    const torn = Buffer.concat([bytes.subarray(0, CHUNK_BYTES), Buffer.alloc(5)]);
     writeFileSync(dataFile(folder, id(2)), torn);
 
     const store = await open(folder);

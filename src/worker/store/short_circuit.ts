@@ -7,7 +7,6 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
 import { type BlockReader, readAll } from "./block_reader.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
@@ -15,7 +14,6 @@ export type BlockHold = { readonly path: string; release(): void };
 
 type Lender = {
   readonly tiers: StorageTiers;
-  readonly slots: SlotPool;
   readonly store: {
     openReader(id: BlockId): Promise<BlockReader | null>;
     hold(id: BlockId): BlockHold | null;
@@ -40,11 +38,11 @@ export async function lend(
   return lender.store.hold(id);
 }
 
-async function isSound({ store, slots }: Lender, id: BlockId, signal: AbortSignal) {
+async function isSound({ store }: Lender, id: BlockId, signal: AbortSignal) {
   let reader: BlockReader | null = null;
   try {
     reader = await store.openReader(id);
-    return reader !== null && (await readAll(reader, slots, signal));
+    return reader !== null && (await readAll(reader, signal));
   } catch (error) {
     // The block is in quarantine now.
     if (isRockpoolError(error, "DATA_LOSS") || isRockpoolError(error, "NOT_FOUND")) return false;

@@ -11,30 +11,30 @@ import { join } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
-import { openKernels } from "../../kernels/load.ts";
-import { arenaBytesOf, SlotPool } from "../../kernels/slot_pool.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
+import type { BlockReader } from "./block_reader.ts";
 import { BlockStore } from "./block_store.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import type { FileStatePort } from "./eviction/file_states.ts";
 
-export const kernels = openKernels({ flavour: "wasm", arenaBytes: arenaBytesOf(3) });
-export const slots = new SlotPool(kernels);
 export const id = (container: number, sequence = 0): BlockId =>
   blockIdOf(BigInt(container), sequence);
-export const quotaBytes = 8 * SLOT_BYTES;
+export const quotaBytes = 8 * CHUNK_BYTES;
 export const allSafe: FileStatePort = { ask: async (blocks) => blocks.map(() => "safe") };
 
 export type Folder = { readonly path: string; readonly events: BlockStoreEvent[]; nowMs: number };
 
 export async function inFolder(work: (folder: Folder) => Promise<void>): Promise<void> {
   const path = await mkdtemp(join(tmpdir(), "rockpool-blocks-"));
+  const { freeBytes } = dataPlane().pool;
   try {
     await work({ path, events: [], nowMs: 1 });
-    assert.equal(slots.freeCount, slots.slotCount, "every slot is free after the test");
+    assert.ok(dataPlane().pool.freeBytes >= freeBytes, "every buffer is released after the test");
   } finally {
     await rm(path, { recursive: true, force: true });
   }
@@ -67,8 +67,6 @@ export function start(
       isSynced,
     },
     disk,
-    kernels,
-    slots,
     files,
     clock: { monotonicMs: () => folder.nowMs, wallMs: () => 0 },
     timers: nodeWorld().timers,
@@ -91,7 +89,7 @@ export async function write(
 ) {
   const writer = await store.createWriter(block, { reserveBytes, isPinned });
   try {
-    await writer.append(bytes);
+    await writer.append(Payload.of(bytes));
     await writer.commit();
   } finally {
     await writer.abort();
@@ -104,7 +102,7 @@ export function cache(store: BlockStore, blockId: BlockId, bytes: Uint8Array): P
     blockId,
     blockBytes: bytes.length,
     startBytes: 0,
-    bytes,
+    pieces: [Payload.of(bytes)],
     isLoad: false,
   });
 }
@@ -117,20 +115,19 @@ export async function read(
 ): Promise<Buffer> {
   const reader = await store.openReader(block);
   assert.ok(reader !== null, `block ${block} is here`);
-  const slot = await slots.whenFree();
   try {
     const pieces: Buffer[] = [];
-    for (let at = from; at < Math.min(to, reader.lengthBytes); ) {
-      const piece = await reader.read(slot, at, Math.min(to, reader.lengthBytes) - at);
-      assert.ok(piece.length > 0);
-      pieces.push(Buffer.from(piece));
-      at += piece.length;
-    }
+    for await (using piece of reader.pieces(from, to)) pieces.push(Buffer.from(piece.bytes));
     return Buffer.concat(pieces);
   } finally {
-    slots.release(slot);
     await reader.close();
   }
+}
+
+/** What one read of a reader gives. */
+export async function readOnce(reader: BlockReader, from: number, maxBytes: number) {
+  using piece = await reader.read(from, maxBytes);
+  return Buffer.from(piece.bytes);
 }
 
 export const dataFile = (folder: Folder, block: BlockId) =>

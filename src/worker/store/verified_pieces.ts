@@ -3,11 +3,9 @@
  * @module
  */
 import type { BlockId } from "../../common/ids.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
-import type { CrcJoiner } from "../../kernels/crc_combine.ts";
-import type { Kernels } from "../../kernels/kernels.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
-import type { BlockReader } from "./block_reader.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { BlockStore } from "./block_store.ts";
 
 /** Verified bytes and their checksum. */
@@ -18,7 +16,7 @@ export type VerifiedRange = {
   readonly endBytes: number;
   /**
    * Each piece but the last ends at a multiple of this position in the block. It is a number of
-   * whole pages, and a slot holds several pieces.
+   * whole pages, and a chunk holds several pieces.
    */
   readonly pieceBytes: number;
 };
@@ -40,36 +38,14 @@ export type VerifiedBlock = {
 
 export type VerifiedBlockDeps = {
   readonly store: BlockStore;
-  readonly slots: SlotPool;
-  readonly kernels: Kernels;
-  readonly joiner: CrcJoiner;
   /** Called when a read ends, for metrics. */
   readonly onRead?: (lengthBytes: number) => void;
 };
 
-/**
- * Checksum of verified bytes: joined from the stored checksums of whole pages, and computed for
- * parts of pages.
- */
-function crcOf(
-  reader: BlockReader,
-  { kernels, joiner }: VerifiedBlockDeps,
-  bytes: Uint8Array,
-  positionBytes: number,
-): number {
-  let crc = 0;
-  for (let at = 0; at < bytes.length; ) {
-    const position = positionBytes + at;
-    const page = Math.floor(position / PAGE_BYTES);
-    const pageEnd = Math.min((page + 1) * PAGE_BYTES, reader.lengthBytes);
-    const lengthBytes = Math.min(bytes.length - at, pageEnd - position);
-    const isWhole = position === page * PAGE_BYTES && position + lengthBytes === pageEnd;
-    crc = isWhole
-      ? joiner.join(crc, reader.pageCrc(page), lengthBytes)
-      : kernels.crc32c(bytes.subarray(at, at + lengthBytes), crc);
-    at += lengthBytes;
-  }
-  return crc;
+/** Combined from the checksums of whole pages, and otherwise computed. */
+function crcOf({ bytes, crcs }: Payload): number {
+  const { kernel } = dataPlane();
+  return crcs === null ? kernel.crc32c(bytes) : kernel.combineCrcs(crcs, bytes.length);
 }
 
 /**
@@ -80,18 +56,18 @@ export async function openVerifiedBlock(
   blockId: BlockId,
   deps: VerifiedBlockDeps,
 ): Promise<VerifiedBlock | null> {
-  const { store, slots } = deps;
+  const { store } = deps;
   const reader = await store.openReader(blockId);
   if (reader === null) return null;
   /** End of the piece that contains a position. */
   const endOf = (position: number, { endBytes, pieceBytes }: VerifiedRange) =>
     Math.min((Math.floor(position / pieceBytes) + 1) * pieceBytes, endBytes, reader.lengthBytes);
-  const piecesOf = (bytes: Uint8Array, positionBytes: number, range: VerifiedRange) => {
+  const piecesOf = (payload: Payload, positionBytes: number, range: VerifiedRange) => {
     const pieces: VerifiedPiece[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < payload.length; ) {
       const lengthBytes = endOf(positionBytes + at, range) - positionBytes - at;
-      const piece = bytes.subarray(at, at + lengthBytes);
-      pieces.push({ bytes: piece, crc: crcOf(reader, deps, piece, positionBytes + at) });
+      using piece = payload.slice(at, at + lengthBytes);
+      pieces.push({ bytes: piece.bytes, crc: crcOf(piece) });
       at += lengthBytes;
     }
     return pieces;
@@ -103,19 +79,15 @@ export async function openVerifiedBlock(
       let at = range.startBytes;
       try {
         while (at < end) {
-          // Each read fills as much of a slot as it can: it wakes another thread, which costs more
+          // Each read fills as much of a chunk as it can: it wakes another thread, which costs more
           // than reading a hundred KiB.
-          const next = endOf(at + SLOT_BYTES - range.pieceBytes, range);
-          if (reader.isFar) await reader.fetch(at);
-          // The slot is held only for the disk's read, not while the caller of this generator
-          // handles the piece.
-          const slot = slots.take() ?? (await slots.whenFree());
+          const next = endOf(at + CHUNK_BYTES - range.pieceBytes, range);
+          const payload = await reader.read(at, next - at);
           let taken: ReturnType<typeof take>;
           try {
-            const bytes = await reader.read(slot, at, next - at);
-            taken = take(piecesOf(bytes, at, range));
+            taken = take(piecesOf(payload, at, range));
           } finally {
-            slots.release(slot);
+            payload.release();
           }
           at = next;
           yield taken;

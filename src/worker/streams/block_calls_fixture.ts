@@ -2,7 +2,7 @@
  * Writes and reads whole blocks in the tests of a worker.
  * @module
  */
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import {
   BlockWorker,
   type ReadRequestInit,
@@ -19,12 +19,12 @@ export async function writeBlock(
 ): Promise<void> {
   const call = await channel.bidi(writeBlockShape);
   call.send({
-    command: { spaceToReserve: SLOT_BYTES, ...command },
+    command: { spaceToReserve: CHUNK_BYTES, ...command },
     isCommitExplicit: true,
     isRepeat,
   });
-  for (let at = 0; at < bytes.length; at += SLOT_BYTES)
-    call.send({ chunk: { data: bytes.subarray(at, at + SLOT_BYTES) } });
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    call.send({ chunk: { data: bytes.subarray(at, at + CHUNK_BYTES) } });
   call.send({ commitLength: bytes.length });
   call.end();
   for await (const _ of call.responses);
@@ -32,7 +32,7 @@ export async function writeBlock(
 
 export async function readBlock(channel: RpcChannel, request: ReadRequestInit): Promise<Buffer> {
   const call = await channel.bidi(BlockWorker.methods.ReadBlock);
-  call.send({ offset: 0, chunkSize: SLOT_BYTES, ...request });
+  call.send({ offset: 0, chunkSize: CHUNK_BYTES, ...request });
   const pieces: Uint8Array[] = [];
   for await (const { chunk } of call.responses) pieces.push(chunk?.data ?? new Uint8Array());
   return Buffer.concat(pieces);

@@ -5,7 +5,7 @@
 
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { Timers } from "../../world/ports.ts";
@@ -20,7 +20,6 @@ import type { BlockReader } from "../store/block_reader.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import { type CacheJobs, isInUfs } from "./cache_jobs.ts";
 import { isOfPeer, readCached } from "./cached_batch.ts";
-import type { FramePool } from "./chunk_codec.ts";
 import { ColdSource } from "./cold_source.ts";
 import type { DataAccess } from "./data_access.ts";
 import type { Located, StoreFiles } from "./store_files.ts";
@@ -29,8 +28,6 @@ const LOCATE_TIMEOUT_MS = 500;
 
 export type ReadDeps = {
   readonly store: BlockStore;
-  readonly slots: SlotPool;
-  readonly frames: FramePool;
   readonly storeFiles: StoreFiles;
   readonly fetcher: Fetcher;
   readonly router: Router;
@@ -47,20 +44,14 @@ export type BlockRange = RoutedRequest & {
   readonly startBytes: number;
   readonly endBytes: number;
   readonly chunkBytes: number;
+  readonly wantsChecksums: boolean;
+  /** Whether the reader alone compares the checksums of cached pages. */
+  readonly isVerifiedByReader: boolean;
   readonly ufs: OpenUfsBlockOptions | null;
 };
 
-/** Messages ready to be sent, and how many bytes of the block they carry. */
-export type Batch = {
-  readonly messages: readonly {
-    readonly message: Buffer;
-    readonly lengthBytes: number;
-    /** To be called once the transport has sent the message. Null: nothing to release. */
-    readonly release: (() => void) | null;
-  }[];
-  readonly origin: Origin;
-  readonly lengthBytes: number;
-};
+/** Bytes for one message or several. The reader releases them. */
+export type Batch = { readonly payload: Payload; readonly origin: Origin };
 
 export interface BlockSource {
   readonly kind: "local" | "ufs";
@@ -69,7 +60,7 @@ export interface BlockSource {
   /** End of the source's bytes, at most the end of the range. */
   readonly endBytes: number;
   /**
-   * Reads the next messages from a position before `endBytes`. Null when the source has fewer bytes
+   * Reads the next bytes from a position before `endBytes`. Null when the source has fewer bytes
    * than expected.
    */
   read(positionBytes: number): Promise<Batch | null>;

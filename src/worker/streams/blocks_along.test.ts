@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { type Fixture, withWorker } from "../worker_fixture.ts";
 
-const BLOCK_BYTES = 2 * SLOT_BYTES;
+const BLOCK_BYTES = 2 * CHUNK_BYTES;
 const content = randomBytes(2 * BLOCK_BYTES + 17);
 const id = (sequence: number) => blockIdOf(7n, sequence);
 const lengths = [BLOCK_BYTES, BLOCK_BYTES, 17];
@@ -29,10 +29,10 @@ async function begin({ channel, ufsFolder }: Fixture, name: string) {
  */
 async function write(fixture: Fixture, name: string) {
   const call = await begin(fixture, name);
-  for (let at = 0; at < content.length; at += SLOT_BYTES) {
+  for (let at = 0; at < content.length; at += CHUNK_BYTES) {
     if (at % BLOCK_BYTES === 0)
       call.send({ command: { type: 0, id: id(at / BLOCK_BYTES), spaceToReserve: BLOCK_BYTES } });
-    call.send({ chunk: { data: content.subarray(at, at + SLOT_BYTES) } });
+    call.send({ chunk: { data: content.subarray(at, at + CHUNK_BYTES) } });
   }
   call.send({ commitLength: content.length, isWithFile: true });
   call.end();
@@ -75,7 +75,7 @@ test("a block that cannot be cached fails no write to the under store", async ()
       assert.ok((await write(fixture, "f")).bytes.equals(content));
       assert.equal(fixture.worker.status().tiers[0]?.usedBytes, 0);
     },
-    { quotaBytes: SLOT_BYTES },
+    { quotaBytes: CHUNK_BYTES },
   );
 });
 
@@ -84,7 +84,7 @@ test("a write that is given up leaves neither file nor blocks", () =>
     const { worker } = fixture;
     const call = await begin(fixture, "f");
     call.send({ command: { type: 0, id: id(0) } });
-    call.send({ chunk: { data: content.subarray(0, SLOT_BYTES) } });
+    call.send({ chunk: { data: content.subarray(0, CHUNK_BYTES) } });
     call.end();
     await assert.rejects(
       async () => {
@@ -100,8 +100,8 @@ test("a write that is sent again finds the blocks that were finished before", ()
     const { channel, worker } = fixture;
     const call = await begin(fixture, "f");
     call.send({ command: { type: 0, id: id(0) } });
-    for (let at = 0; at < BLOCK_BYTES; at += SLOT_BYTES)
-      call.send({ chunk: { data: content.subarray(at, at + SLOT_BYTES) } });
+    for (let at = 0; at < BLOCK_BYTES; at += CHUNK_BYTES)
+      call.send({ chunk: { data: content.subarray(at, at + CHUNK_BYTES) } });
     call.send({ command: { type: 0, id: id(1) } });
     call.end();
     await assert.rejects(

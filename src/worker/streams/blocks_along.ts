@@ -8,6 +8,7 @@
  */
 import { isRockpoolError, messageOf } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { WriteRequestCommand } from "../../proto/gen/block_worker.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { Sink } from "./write_ufs_file.ts";
@@ -40,8 +41,8 @@ export class BlocksAlong {
     });
   }
 
-  append(bytes: Uint8Array): Promise<void> {
-    return this.#unlessOver(async () => this.#sink?.append(bytes));
+  append(payload: Payload): Promise<void> {
+    return this.#unlessOver(async () => this.#sink?.append(payload));
   }
 
   /**

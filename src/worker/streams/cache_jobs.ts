@@ -13,6 +13,8 @@ import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { BlockAddress, DataEvent } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
+import type { Source } from "../fetch/ordered_read.ts";
+import { readInOrder } from "../fetch/ordered_read.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -58,7 +60,7 @@ type Deps = {
   readonly store: BlockStore;
   readonly committer: Committer;
   readonly fetcher: Fetcher;
-  readonly peers: Pick<Peers, "chunks">;
+  readonly peers: Pick<Peers, "read">;
   /** Whether a read of a part of a block has the rest fetched, too. */
   readonly fillsBlocks: boolean;
   readonly onEvent: (event: DataEvent) => void;
@@ -186,8 +188,12 @@ export class CacheJobs {
     const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
     const writer = await this.#deps.store.createWriter(blockId, options);
     try {
-      const block = { blockId, offset: 0, length: lengthBytes };
-      for await (const bytes of this.#deps.peers.chunks(source, block)) await writer.append(bytes);
+      const peer: Source = {
+        read: (span, suspectsDamage) =>
+          this.#deps.peers.read(source, blockId, span, { request: { suspectsDamage } }),
+      };
+      for await (using piece of readInOrder([peer], { startBytes: 0, endBytes: lengthBytes }))
+        await writer.append(piece);
       if (writer.lengthBytes !== lengthBytes)
         throw new RockpoolError(
           "DATA_LOSS",

@@ -1,11 +1,14 @@
 /**
- * Turns cached bytes into messages for a reader.
+ * Reads cached bytes for a client.
  * @module
  */
+
+import { PAGE_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
-import type { Span } from "../fetch/extents.ts";
 import type { Demand } from "../fetch/fetcher.ts";
+import type { Span } from "../fetch/ordered_read.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { Batch, BlockRange, ReadDeps } from "./block_source.ts";
 
@@ -32,7 +35,7 @@ export function isOfPeer({ routing }: BlockRange): boolean {
 }
 
 /**
- * Reads the first bytes of a span, as many as fit into a slot.
+ * Reads the first bytes of a span, up to a chunk.
  * @param followed the block, if read-ahead may follow this reader
  */
 export async function readCached(
@@ -43,40 +46,19 @@ export async function readCached(
   deps: ReadDeps,
 ): Promise<Batch> {
   const { startBytes } = span;
-  if (reader.isFar) await reader.fetch(startBytes);
-  const { messages, lengthBytes } = await readMessages(reader, span, range.chunkBytes, deps);
-  const served = { startBytes, endBytes: startBytes + lengthBytes };
+  const { endBytes } = firstChunkOf(span, range.chunkBytes * BATCH_MESSAGES_MAX);
+  const payload = await reader.read(startBytes, endBytes - startBytes, range.isVerifiedByReader);
+  const served = { startBytes, endBytes: startBytes + payload.length };
   if (
     followed === null ||
     !deps.fetcher.noteCachedRead(followed, demandOf(range, followed, served))
   )
-    return { messages, lengthBytes, origin: "cache" };
-  return { messages, lengthBytes, origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
+    return { payload, origin: "cache" };
+  return { payload, origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
 }
 
-/** As {@link readCached}, without read-ahead. */
-export async function readMessages(
-  reader: BlockReader,
-  { startBytes, endBytes }: Span,
-  chunkBytes: number,
-  { slots, frames }: Pick<ReadDeps, "slots" | "frames">,
-): Promise<Omit<Batch, "origin">> {
-  const slot = slots.take() ?? (await slots.whenFree());
-  const release = () => slots.release(slot);
-  let isKept = false;
-  try {
-    const wanted = Math.min(endBytes - startBytes, chunkBytes * BATCH_MESSAGES_MAX);
-    const { data, message } = await reader.readChunk(slot, startBytes, wanted);
-    const { length: lengthBytes } = data;
-    isKept = lengthBytes <= chunkBytes && frames.mayKeepSlot;
-    if (isKept) return { messages: [{ message, release, lengthBytes }], lengthBytes };
-    const messages: Batch["messages"][number][] = [];
-    for (let at = 0; at < lengthBytes; at += chunkBytes) {
-      const piece = data.subarray(at, at + chunkBytes);
-      messages.push({ lengthBytes: piece.length, ...frames.framed(piece) });
-    }
-    return { messages, lengthBytes };
-  } finally {
-    if (!isKept) release();
-  }
+/** A chunk ends with a page, so that the next ones keep their stored checksums. */
+export function firstChunkOf({ startBytes, endBytes }: Span, bytesMax: number): Span {
+  const chunkBytes = dataPlane().pool.chunkBytes - (startBytes % PAGE_BYTES);
+  return { startBytes, endBytes: Math.min(endBytes, startBytes + Math.min(chunkBytes, bytesMax)) };
 }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { isRockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import { openChannel } from "../../rpc/channel.ts";
@@ -14,11 +14,11 @@ import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { CLUSTER_FILE } from "../masters/home_cluster.ts";
 import { PLACEMENT_FILE } from "../masters/placement_id.ts";
 import type { Fixture } from "../worker_fixture.ts";
-import { SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
+import { until, withWorker } from "../worker_fixture.ts";
 
 const methods = BlockWorker.methods;
 const id = (container: number) => blockIdOf(BigInt(container), 0);
-const lengthBytes = 2 * SLOT_BYTES + 1000;
+const lengthBytes = 2 * CHUNK_BYTES + 1000;
 
 function pattern(seed: number): Buffer {
   const bytes = Buffer.allocUnsafe(lengthBytes);
@@ -51,9 +51,9 @@ function acts(fixture: Fixture): readonly Act[] {
     async (channel, n, patience) => {
       const call = await channel.bidi(writeBlockShape);
       call.send({ command: command(n), isCommitExplicit: true });
-      for (let at = 0; at < lengthBytes; at += SLOT_BYTES) {
+      for (let at = 0; at < lengthBytes; at += CHUNK_BYTES) {
         if (!(await patience())) return call.cancel();
-        call.send({ chunk: { data: contents[n]?.subarray(at, at + SLOT_BYTES) } });
+        call.send({ chunk: { data: contents[n]?.subarray(at, at + CHUNK_BYTES) } });
       }
       if (!(await patience())) return call.end();
       call.send({ commitLength: lengthBytes });
@@ -85,7 +85,7 @@ function acts(fixture: Fixture): readonly Act[] {
       assert.equal(at, lengthBytes);
     };
   return [
-    writing((n) => ({ id: id(n), spaceToReserve: SLOT_BYTES })),
+    writing((n) => ({ id: id(n), spaceToReserve: CHUNK_BYTES })),
     writing((n) => ({
       type: 1,
       id: -1n,
@@ -95,7 +95,7 @@ function acts(fixture: Fixture): readonly Act[] {
     reading(true),
     async (channel, n, patience) => {
       const call = await channel.bidi(methods.CreateLocalBlock);
-      call.send({ blockId: id(n), spaceToReserve: SLOT_BYTES });
+      call.send({ blockId: id(n), spaceToReserve: CHUNK_BYTES });
       // The test does not cancel before the file is complete. In Alluxio's protocol a half-close
       // commits the block, and on Node the server cannot always tell a cancel from a half-close.
       const { value } = await call.responses.next();
@@ -151,8 +151,8 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
   };
   await Promise.all(Array.from({ length: 5 }, client));
   const isQuiet = () => {
-    const { counters, freeSlots } = worker.status();
-    return counters.readsActive + counters.writesActive === 0 && freeSlots === SLOT_COUNT;
+    const { counters } = worker.status();
+    return counters.readsActive + counters.writesActive === 0 && fixture.heldBytes() === 0;
   };
   const names = (folder: string) =>
     readdirSync(folder).filter((name) => statSync(join(folder, name)).isFile());
@@ -179,4 +179,4 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
 
 for (const seed of [100, 101, 102])
   test(`clients that give up at any moment leave no room, slot, lock or file behind, seed ${seed}`, () =>
-    withWorker((fixture) => cancelAtAnyMoment(fixture, seed), { quotaBytes: 9 * SLOT_BYTES }));
+    withWorker((fixture) => cancelAtAnyMoment(fixture, seed), { quotaBytes: 9 * CHUNK_BYTES }));

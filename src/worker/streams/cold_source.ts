@@ -5,12 +5,12 @@
  */
 
 import { isRockpoolError } from "../../common/errors.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
+import type { Fetched } from "../fetch/extents.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
-import { demandOf, isOfPeer, readCached } from "./cached_batch.ts";
+import { demandOf, firstChunkOf, isOfPeer, readCached } from "./cached_batch.ts";
 
 export class ColdSource implements BlockSource {
   readonly kind = "ufs";
@@ -38,17 +38,15 @@ export class ColdSource implements BlockSource {
   async read(startBytes: number): Promise<Batch | null> {
     const { fetcher } = this.#deps;
     const [block, range] = [this.#block, this.#range];
-    // A slot holds whole pages. Chunks end alike whether they are cached or not.
-    const slotBytes = SLOT_BYTES - (startBytes % PAGE_BYTES);
-    const endBytes = Math.min(this.endBytes, startBytes + Math.min(slotBytes, range.chunkBytes));
-    const span = { startBytes, endBytes };
+    // Chunks end alike whether they are cached or not.
+    const span = firstChunkOf({ startBytes, endBytes: this.endBytes }, range.chunkBytes);
     const cachedEnd = fetcher.cachedEnd(block, span);
     // Without an `await` after a miss: the pages could arrive meanwhile, and be fetched again.
     const batch = cachedEnd > startBytes ? await this.#fromCache(startBytes, cachedEnd) : null;
     if (!isOfPeer(range))
-      return batch ?? fetcher.read(block, demandOf(range, block, span), this.#batchOf);
+      return batch ?? this.#batchOf(await fetcher.read(block, demandOf(range, block, span)));
     if (batch !== null) return { ...batch, origin: this.#origin };
-    return fetcher.readForPeer(block, span, this.endBytes, this.#batchOf);
+    return this.#batchOf(await fetcher.readForPeer(block, span, this.endBytes));
   }
 
   async close(): Promise<void> {
@@ -61,13 +59,11 @@ export class ColdSource implements BlockSource {
       jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs, findsHolders });
   }
 
-  readonly #batchOf = (bytes: Uint8Array, isFromPeer: boolean): Batch | null => {
-    const { length: lengthBytes } = bytes;
-    if (lengthBytes === 0) return null;
+  #batchOf({ payload, isFromPeer }: Fetched): Batch | null {
+    if (payload.length === 0) return null;
     this.#origin = isFromPeer ? "peer" : "store";
-    const { message, release } = this.#deps.frames.framed(bytes);
-    return { messages: [{ message, release, lengthBytes }], lengthBytes, origin: this.#origin };
-  };
+    return { payload, origin: this.#origin };
+  }
 
   async #fromCache(startBytes: number, endBytes: number): Promise<Batch | null> {
     const { store } = this.#deps;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { PAGE_BYTES, READ_WINDOW_BYTES, SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES, READ_WINDOW_BYTES } from "../../common/limits.ts";
 import type {
   ReadRequestInit,
   WriteRequestCommandInit,
@@ -18,7 +18,7 @@ import { openChannel } from "../../rpc/channel.ts";
 import type { MethodShape } from "../../rpc/service.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import type { Fixture } from "../worker_fixture.ts";
-import { SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
+import { until, withWorker } from "../worker_fixture.ts";
 
 const methods = BlockWorker.methods;
 const rawRead: MethodShape<ReadRequestInit, Uint8Array> = {
@@ -37,7 +37,7 @@ async function write(
   channel: RpcChannel,
   command: WriteRequestCommandInit,
   bytes: Buffer,
-  chunkBytes = SLOT_BYTES,
+  chunkBytes = CHUNK_BYTES,
 ): Promise<WriteResponse[]> {
   const call = await channel.bidi(methods.WriteBlock);
   call.send({ command });
@@ -56,7 +56,7 @@ async function read(channel: RpcChannel, request: ReadRequestInit, isAcked = tru
   let position = request.offset ?? 0;
   for await (const { chunk } of call.responses) {
     assert.ok(chunk?.data !== undefined && chunk.data.length > 0);
-    assert.ok(chunk.data.length <= (request.chunkSize ?? SLOT_BYTES));
+    assert.ok(chunk.data.length <= (request.chunkSize ?? CHUNK_BYTES));
     pieces.push(chunk.data);
     position += chunk.data.length;
     if (isAcked) call.send({ ...request, offsetReceived: position });
@@ -68,7 +68,7 @@ const whole = (blockId: bigint, length: number) => ({
   blockId,
   offset: 0,
   length,
-  chunkSize: SLOT_BYTES,
+  chunkSize: CHUNK_BYTES,
 });
 
 async function makeUfsFile(fixture: Fixture, name: string, bytes: Buffer): Promise<string> {
@@ -82,11 +82,11 @@ const temps = (fixture: Fixture) => readdirSync(join(fixture.blocksFolder, "temp
 test("WriteBlock with chunks, a flush and a half-close: the master knows the block before the client gets OK", () =>
   withWorker(async (fixture) => {
     const { channel, master } = fixture;
-    const bytes = pattern(4 * SLOT_BYTES + 4567, 3);
+    const bytes = pattern(4 * CHUNK_BYTES + 4567, 3);
     const call = await channel.bidi(methods.WriteBlock);
-    const command = { type: 0 as const, id: id(1), spaceToReserve: 8 * SLOT_BYTES };
+    const command = { type: 0 as const, id: id(1), spaceToReserve: 8 * CHUNK_BYTES };
     call.send({ command });
-    const half = 2 * SLOT_BYTES + 11;
+    const half = 2 * CHUNK_BYTES + 11;
     call.send({ chunk: { data: bytes.subarray(0, half) } });
     call.send({ command: { ...command, offset: half, flush: true } });
     assert.equal((await call.responses.next()).value?.offset, half);
@@ -122,8 +122,8 @@ test("WriteBlock: a cancelled stream leaves nothing, and its id can be written a
   withWorker(async (fixture) => {
     const { channel, worker } = fixture;
     const call = await channel.bidi(methods.WriteBlock);
-    call.send({ command: { id: id(1), spaceToReserve: 4 * SLOT_BYTES } });
-    call.send({ chunk: { data: pattern(SLOT_BYTES, 1) } });
+    call.send({ command: { id: id(1), spaceToReserve: 4 * CHUNK_BYTES } });
+    call.send({ chunk: { data: pattern(CHUNK_BYTES, 1) } });
     call.send({ command: { id: id(1), flush: true } });
     await call.responses.next();
     assert.equal(temps(fixture).length, 1);
@@ -179,26 +179,26 @@ test("WriteBlock: a block that the master refuses is not kept, and the client is
 test("WriteBlock without room fails with RESOURCE_EXHAUSTED, and other blocks can still be read", () =>
   withWorker(
     async ({ channel, master }) => {
-      const bytes = pattern(3 * SLOT_BYTES, 2);
+      const bytes = pattern(3 * CHUNK_BYTES, 2);
       master.pinned = [fileIdOfBlock(id(1))];
       await write(channel, { id: id(1) }, bytes);
       const polls = master.pinPolls;
       await until(() => master.pinPolls > polls + 1);
-      await assert.rejects(write(channel, { id: id(2) }, pattern(2 * SLOT_BYTES, 1)), {
+      await assert.rejects(write(channel, { id: id(2) }, pattern(2 * CHUNK_BYTES, 1)), {
         status: "RESOURCE_EXHAUSTED",
       });
       assert.deepEqual(await read(channel, whole(id(1), bytes.length)), bytes);
     },
-    { quotaBytes: 4 * SLOT_BYTES },
+    { quotaBytes: 4 * CHUNK_BYTES },
   ));
 
 test("ReadBlock frames every message as the Java client's decoder demands", () =>
   withWorker(async ({ channel }) => {
-    const bytes = pattern(SLOT_BYTES + 200_000, 5);
+    const bytes = pattern(CHUNK_BYTES + 200_000, 5);
     await write(channel, { id: id(1) }, bytes);
     for (const [offset, length, chunkSize] of [
-      [0, bytes.length, SLOT_BYTES],
-      [5, 100, SLOT_BYTES],
+      [0, bytes.length, CHUNK_BYTES],
+      [5, 100, CHUNK_BYTES],
       [PAGE_BYTES - 1, 130, 1],
       [7, 300_000, 127],
       [7, 300_000, 16_383],
@@ -238,26 +238,25 @@ test("ReadBlock refuses invalid requests and unknown blocks, and works without a
     ])
       await assert.rejects(read(channel, request), { status: "INVALID_ARGUMENT" });
     await assert.rejects(read(channel, whole(id(1), 10)), { status: "NOT_FOUND" });
-    const bytes = pattern(12 * SLOT_BYTES + 1, 5);
+    const bytes = pattern(12 * CHUNK_BYTES + 1, 5);
     await write(channel, { id: id(1) }, bytes);
     assert.deepEqual(await read(channel, whole(id(1), bytes.length), false), bytes);
   }));
 
 test("ReadBlock: a slow reader that acknowledges gets only one window ahead, and an early half-close ends with OK", () =>
   withWorker(async ({ channel, worker }) => {
-    const lengthBytes = 24 * SLOT_BYTES;
+    const lengthBytes = 24 * CHUNK_BYTES;
     await write(channel, { id: id(1) }, pattern(lengthBytes, 5));
     const before = worker.status().counters.bytesReadLocal;
     const call = await channel.bidi(methods.ReadBlock);
     const request = whole(id(1), lengthBytes);
     call.send(request);
     await call.responses.next();
-    call.send({ ...request, offsetReceived: SLOT_BYTES });
+    call.send({ ...request, offsetReceived: CHUNK_BYTES });
     // Serving these other streams takes long enough for the first one to get all that it may.
     for (let n = 0; n < 20; n++) await read(channel, { blockId: id(1), offset: n, length: 1 });
     const readAhead = worker.status().counters.bytesReadLocal - before - 20;
-    assert.ok(readAhead <= SLOT_BYTES + READ_WINDOW_BYTES + 2 * SLOT_BYTES, `${readAhead}`);
-    await until(() => worker.status().freeSlots === SLOT_COUNT);
+    assert.ok(readAhead <= CHUNK_BYTES + READ_WINDOW_BYTES + 2 * CHUNK_BYTES, `${readAhead}`);
     call.end();
     for await (const _ of call.responses);
     await until(() => worker.status().counters.readsActive === 0);
@@ -265,7 +264,7 @@ test("ReadBlock: a slow reader that acknowledges gets only one window ahead, and
 
 test("ReadBlock: a client gets at most one window beyond the bytes that it has acknowledged", () =>
   withWorker(async ({ channel }) => {
-    const bytes = pattern(12 * SLOT_BYTES, 5);
+    const bytes = pattern(12 * CHUNK_BYTES, 5);
     await write(channel, { id: id(1) }, bytes);
     const call = await channel.bidi(methods.ReadBlock);
     const request = whole(id(1), bytes.length);
@@ -279,16 +278,16 @@ test("ReadBlock: a client gets at most one window beyond the bytes that it has a
     await until(() => received() >= READ_WINDOW_BYTES);
     assert.deepEqual(await read(channel, whole(id(1), bytes.length)), bytes);
     assert.equal(received(), READ_WINDOW_BYTES);
-    call.send({ ...request, offsetReceived: 3 * SLOT_BYTES });
-    await until(() => received() >= READ_WINDOW_BYTES + 3 * SLOT_BYTES);
-    call.send({ ...request, offsetReceived: 10 * SLOT_BYTES });
+    call.send({ ...request, offsetReceived: 3 * CHUNK_BYTES });
+    await until(() => received() >= READ_WINDOW_BYTES + 3 * CHUNK_BYTES);
+    call.send({ ...request, offsetReceived: 10 * CHUNK_BYTES });
     await reading;
     assert.deepEqual(Buffer.concat(pieces), bytes);
   }));
 
-test("ReadBlock: many slow readers hold no slots, and memory stays bounded", () =>
+test("ReadBlock: many slow readers leave others served, and memory stays bounded", () =>
   withWorker(async ({ channel, worker, port }) => {
-    const lengthBytes = 16 * SLOT_BYTES;
+    const lengthBytes = 16 * CHUNK_BYTES;
     const bytes = pattern(lengthBytes, 5);
     await write(channel, { id: id(1) }, bytes);
     const before = worker.status().counters.bytesReadLocal;
@@ -307,8 +306,7 @@ test("ReadBlock: many slow readers hold no slots, and memory stays bounded", () 
     assert.deepEqual(otherBytes, bytes);
     other.close();
     const readBytes = worker.status().counters.bytesReadLocal - before - lengthBytes;
-    assert.ok(readBytes <= calls.length * 6 * SLOT_BYTES, `${readBytes} B read ahead for all`);
-    await until(() => worker.status().freeSlots === SLOT_COUNT);
+    assert.ok(readBytes <= calls.length * 6 * CHUNK_BYTES, `${readBytes} B read ahead for all`);
     for (const call of calls) call.cancel();
     await until(() => worker.status().counters.readsActive === 0);
   }));
@@ -316,13 +314,13 @@ test("ReadBlock: many slow readers hold no slots, and memory stays bounded", () 
 test("a damaged block is never delivered: the UFS gives the rest, or the client gets DATA_LOSS", () =>
   withWorker(async (fixture) => {
     const { channel, master, events } = fixture;
-    const bytes = pattern(3 * SLOT_BYTES, 9);
+    const bytes = pattern(3 * CHUNK_BYTES, 9);
     const ufsPath = await makeUfsFile(fixture, "f", bytes);
     for (const n of [1, 2]) {
       await write(channel, { id: id(n) }, bytes);
       const path = join(fixture.blocksFolder, id(n).toString());
       const damaged = readFileSync(path);
-      damaged[2 * SLOT_BYTES + 77] = (damaged[2 * SLOT_BYTES + 77] as number) ^ 4;
+      damaged[2 * CHUNK_BYTES + 77] = (damaged[2 * CHUNK_BYTES + 77] as number) ^ 4;
       writeFileSync(path, damaged);
     }
     await assert.rejects(read(channel, whole(id(1), bytes.length)), (error) => {
@@ -346,9 +344,9 @@ test("a damaged block is never delivered: the UFS gives the rest, or the client 
 test("ReadBlock from the UFS caches a block, or the pages of a part, but not with no_cache", () =>
   withWorker(async (fixture) => {
     const { channel, master, worker } = fixture;
-    const bytes = pattern(5 * SLOT_BYTES + 99, 4);
+    const bytes = pattern(5 * CHUNK_BYTES + 99, 4);
     const ufsPath = await makeUfsFile(fixture, "f", bytes);
-    const blockSize = 2 * SLOT_BYTES;
+    const blockSize = 2 * CHUNK_BYTES;
     const options = (sequence: number, length = blockSize) => ({
       openUfsBlockOptions: {
         ufsPath,
@@ -411,7 +409,7 @@ test("ReadBlock from the UFS without room passes the bytes on; a file that becam
   withWorker(
     async (fixture) => {
       const { channel, worker } = fixture;
-      const bytes = pattern(3 * SLOT_BYTES, 4);
+      const bytes = pattern(3 * CHUNK_BYTES, 4);
       const ufsPath = await makeUfsFile(fixture, "f", bytes);
       const openUfsBlockOptions = {
         ufsPath,
@@ -432,7 +430,7 @@ test("ReadBlock from the UFS without room passes the bytes on; a file that becam
 test("WriteBlock UFS_FILE writes below the mount's root only, and visibly only when complete", () =>
   withWorker(async (fixture) => {
     const { channel, master, ufsFolder } = fixture;
-    const bytes = pattern(3 * SLOT_BYTES + 5, 8);
+    const bytes = pattern(3 * CHUNK_BYTES + 5, 8);
     const options = { ufsPath: `file://${ufsFolder}/a/b/f`, mountId: 1n, mode: 0o4640 };
     const command = { type: 1 as const, id: -1n, createUfsFileOptions: options };
     const responses = await write(channel, command, bytes);
@@ -469,14 +467,14 @@ test("WriteBlock UFS_FILE writes below the mount's root only, and visibly only w
 test("short-circuit access: a client writes and reads the block files by itself", () =>
   withWorker(async (fixture) => {
     const { channel, master, worker } = fixture;
-    const bytes = pattern(2 * SLOT_BYTES + 3, 2);
+    const bytes = pattern(2 * CHUNK_BYTES + 3, 2);
     const call = await channel.bidi(methods.CreateLocalBlock);
-    call.send({ blockId: id(1), spaceToReserve: SLOT_BYTES });
+    call.send({ blockId: id(1), spaceToReserve: CHUNK_BYTES });
     const path = (await call.responses.next()).value?.path ?? "";
-    writeFileSync(path, bytes.subarray(0, SLOT_BYTES), { flag: "a" });
-    call.send({ blockId: id(1), spaceToReserve: 2 * SLOT_BYTES, onlyReserveSpace: true });
+    writeFileSync(path, bytes.subarray(0, CHUNK_BYTES), { flag: "a" });
+    call.send({ blockId: id(1), spaceToReserve: 2 * CHUNK_BYTES, onlyReserveSpace: true });
     assert.equal((await call.responses.next()).value?.path, undefined);
-    writeFileSync(path, bytes.subarray(SLOT_BYTES), { flag: "a" });
+    writeFileSync(path, bytes.subarray(CHUNK_BYTES), { flag: "a" });
     call.end();
     assert.equal((await call.responses.next()).done, true);
     assert.deepEqual(master.commits, [{ blockId: id(1), lengthBytes: bytes.length }]);
@@ -503,7 +501,7 @@ test("Cache fetches from another worker or the UFS, in the background and once",
   withWorker(async (fixture) => {
     const { channel, master, worker } = fixture;
     const peer = await fixture.startPeer();
-    const bytes = pattern(2 * SLOT_BYTES + 17, 6);
+    const bytes = pattern(2 * CHUNK_BYTES + 17, 6);
     await write(peer.channel, { id: id(1) }, bytes);
     const request = {
       blockId: id(1),
@@ -560,7 +558,7 @@ test("PersistFile writes the blocks in order, from this and other workers, and c
   withWorker(async (fixture) => {
     const { channel, master, ufsFolder } = fixture;
     const peer = await fixture.startPeer();
-    const parts = [3, 4, 5].map((seed) => pattern(SLOT_BYTES + seed * 1000, seed));
+    const parts = [3, 4, 5].map((seed) => pattern(CHUNK_BYTES + seed * 1000, seed));
     for (const [n, part] of parts.entries())
       await write(n === 1 ? peer.channel : channel, { id: id(1, n) }, part);
     master.places.set(id(1, 1), [{ host: "127.0.0.1", port: peer.port }]);

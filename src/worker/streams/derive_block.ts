@@ -9,8 +9,9 @@ import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { serialOf } from "../../common/revisions.ts";
+import { Payload } from "../../data_plane/payload.ts";
 import {
   BlockEdits,
   type DeriveBlockRequest,
@@ -18,12 +19,14 @@ import {
   ReplacedBlocks,
 } from "../../proto/gen/edits.ts";
 import { bidi, type ServiceTable } from "../../rpc/service.ts";
+import type { Pieces } from "../fetch/ordered_read.ts";
 import type { Extension } from "../store/block_store.ts";
-import { BlockCopier, type CopierDeps, type Pieces } from "./block_copier.ts";
 import { type OverflowingWrite, openOverflowing } from "./overflow_write.ts";
+import type { WholeBlockDeps } from "./whole_block.ts";
+import { readWholeBlock } from "./whole_block.ts";
 import type { WriteDeps } from "./write_block.ts";
 
-type Deps = CopierDeps &
+type Deps = WholeBlockDeps &
   Pick<WriteDeps, "clock" | "usage" | "access" | "committer" | "leaderCalls">;
 
 /** The base has the length 0 if there is none. */
@@ -121,17 +124,14 @@ class Derivation {
   readonly #block: Block;
   readonly #signal: AbortSignal;
   readonly #basePieces: Pieces;
-  #piece: { readonly startBytes: number; readonly bytes: Uint8Array } = {
-    startBytes: 0,
-    bytes: new Uint8Array(0),
-  };
+  #piece = { startBytes: 0, payload: Payload.of(new Uint8Array(0)) };
   #writer: Writer | null = null;
 
   constructor(deps: Deps, block: Block, signal: AbortSignal) {
     this.#deps = deps;
     this.#block = block;
     this.#signal = signal;
-    this.#basePieces = new BlockCopier(deps, block.base.id, block.base.lengthBytes).pieces();
+    this.#basePieces = readWholeBlock(deps, block.base.id, block.base.lengthBytes);
   }
 
   async add({ data, copiedBytes, zeroBytes }: DeriveBlockRequest): Promise<void> {
@@ -143,11 +143,13 @@ class Derivation {
       throw invalid(`Block ${id} cannot take bytes ${startBytes} to ${endBytes}`);
     this.#writer ??= await this.#open(copiedBytes === base.lengthBytes);
     const writer = this.#writer;
-    const own = isCopy ? null : (data ?? Buffer.alloc(Math.min(SLOT_BYTES, endBytes - startBytes)));
+    const own = isCopy
+      ? null
+      : (data ?? Buffer.alloc(Math.min(CHUNK_BYTES, endBytes - startBytes)));
     while (writer.lengthBytes < endBytes) {
-      const available = own ?? (await this.#baseFrom(writer.lengthBytes));
-      const bytes = available.subarray(0, endBytes - writer.lengthBytes);
-      await writer.append(bytes);
+      using available = own ? Payload.of(own) : await this.#baseFrom(writer.lengthBytes);
+      using payload = available.slice(0, endBytes - writer.lengthBytes);
+      await writer.append(payload);
     }
   }
 
@@ -163,9 +165,9 @@ class Derivation {
       get lengthBytes() {
         return writer.lengthBytes;
       },
-      async append(bytes) {
-        await writer.append(bytes);
-        counters.bytesWritten += bytes.length;
+      async append(payload) {
+        await writer.append(payload);
+        counters.bytesWritten += payload.length;
       },
       async commit(isWithFile) {
         await writer.commit();
@@ -177,14 +179,15 @@ class Derivation {
   }
 
   /** Some bytes of the base. Positions only grow. */
-  async #baseFrom(positionBytes: number): Promise<Uint8Array> {
+  async #baseFrom(positionBytes: number): Promise<Payload> {
     for (;;) {
-      const { startBytes, bytes } = this.#piece;
-      const endBytes = startBytes + bytes.length;
-      if (positionBytes < endBytes) return bytes.subarray(positionBytes - startBytes);
+      const { startBytes, payload } = this.#piece;
+      const endBytes = startBytes + payload.length;
+      if (positionBytes < endBytes) return payload.slice(positionBytes - startBytes);
       const { value } = await this.#basePieces.next();
       invariant(value !== undefined, "a block is copied to its end, or fails");
-      this.#piece = { startBytes: endBytes, bytes: value };
+      payload.release();
+      this.#piece = { startBytes: endBytes, payload: value };
     }
   }
 
@@ -196,6 +199,7 @@ class Derivation {
   }
 
   async close(): Promise<void> {
+    this.#piece.payload.release();
     await Promise.all([this.#writer?.abort(), this.#basePieces.return()]);
   }
 }

@@ -15,7 +15,7 @@ import type { BlockStore } from "../store/block_store.ts";
 
 export type SpareCopyDeps = {
   readonly store: Pick<BlockStore, "lengthOf" | "isInUse" | "usesOf" | "remove">;
-  readonly peers: Pick<Peers, "chunks">;
+  readonly peers: Pick<Peers, "read">;
   /** This worker's address, which gives its copies their place in that order. */
   readonly place: () => Place;
 };
@@ -48,7 +48,9 @@ export async function dropCopy(
     const usesBefore = store.usesOf(blockId);
     try {
       // The other worker compares each page with its checksum.
-      for await (const _ of peers.chunks(source, { blockId, offset: 0, length: lengthBytes }));
+      const whole = { startBytes: 0, endBytes: lengthBytes };
+      const request = { suspectsDamage: true };
+      for await (const piece of peers.read(source, blockId, whole, { request })) piece.release();
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       throw stays(`${name} does not give its copy: ${error.message}`, error);

@@ -9,7 +9,7 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import type {
   CreateLocalBlockRequest,
   CreateLocalBlockResponseInit,
@@ -56,7 +56,7 @@ export function openLocalBlockHandler(
         if (announced === 0) usage.estimatedBytes += blockBytes;
         usage.workerMs += deps.clock.monotonicMs() - begunMs;
         deps.usage.countRead(usage, "cache", blockBytes);
-        out.send({ path: lock.path });
+        out.send({ path: lock.path, isInMemory: deps.store.isInMemory(blockId) });
       }
     } catch (error) {
       throw forJava(error);
@@ -77,7 +77,7 @@ export function createLocalBlockHandler(
     counters.writesActive++;
     try {
       for await (const request of requests) {
-        const bytes = Math.max(0, request.spaceToReserve ?? SLOT_BYTES);
+        const bytes = Math.max(0, request.spaceToReserve ?? CHUNK_BYTES);
         if (write === null) {
           blockId = requiredBlockId(request.blockId);
           await access.write(context, blockId);

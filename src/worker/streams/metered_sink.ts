@@ -36,7 +36,7 @@ export async function meteredSink(
   };
   const sink = await timed(() => opening, 0, 1);
   return {
-    append: (bytes) => timed(() => sink.append(bytes), bytes.length, 0),
+    append: (payload) => timed(() => sink.append(payload), payload.length, 0),
     flush: () => timed(() => sink.flush(), 0, 0),
     commit: (isWithFile) => timed(() => sink.commit(isWithFile), 0, 0),
     abort: () => sink.abort(),

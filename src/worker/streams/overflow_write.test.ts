@@ -5,20 +5,20 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker, RequestType } from "../../proto/gen/block_worker.ts";
 import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { noteRow } from "../store/overflow/overflow_notes.ts";
-import { type Fixture, SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
+import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 import { readBlock, writeBlock } from "./block_calls_fixture.ts";
 
 const blockId = blockIdOf(1n, 0);
 const COMMAND = { type: RequestType.UFS_FALLBACK_BLOCK, id: blockId };
 /** Longer than the cache, so that it begins there and has to move. */
-const bytes = randomBytes(3 * SLOT_BYTES + 77);
+const bytes = randomBytes(3 * CHUNK_BYTES + 77);
 const whole = { blockId, length: bytes.length };
 
 function withSmallCache(work: (fixture: Fixture) => Promise<void>, ufs?: MountedUfs) {
@@ -27,7 +27,7 @@ function withSmallCache(work: (fixture: Fixture) => Promise<void>, ufs?: Mounted
     fixture.master.placeOf = () => ({ mountId: 1n });
     return work(fixture);
   };
-  return withWorker(prepared, { quotaBytes: 2 * SLOT_BYTES, ...(ufs && { ufs }) });
+  return withWorker(prepared, { quotaBytes: 2 * CHUNK_BYTES, ...(ufs && { ufs }) });
 }
 
 const hidden = ({ ufsFolder }: Fixture) =>
@@ -68,8 +68,8 @@ test("a block without room is served from the under store, also after a restart,
     await fixture.startWorker();
     await until(() => master.blocks.has(blockId));
     assert.ok((await readBlock(fixture.channel, whole)).equals(bytes));
-    const part = await readBlock(fixture.channel, { blockId, offset: SLOT_BYTES - 3, length: 9 });
-    assert.deepEqual(part, bytes.subarray(SLOT_BYTES - 3, SLOT_BYTES + 6));
+    const part = await readBlock(fixture.channel, { blockId, offset: CHUNK_BYTES - 3, length: 9 });
+    assert.deepEqual(part, bytes.subarray(CHUNK_BYTES - 3, CHUNK_BYTES + 6));
     master.persistenceOf = () => "PERSISTED";
     await until(() => isClean(fixture) && !master.blocks.has(blockId));
   }));
@@ -79,9 +79,9 @@ test("a reader that opened the file before it was persisted gets the block from 
     const ufsPath = join(ufsFolder, "file");
     writeFileSync(ufsPath, bytes);
     const second = blockIdOf(1n, 1);
-    const layout = { blockIds: [blockId, second], blockSizeBytes: 2 * SLOT_BYTES };
+    const layout = { blockIds: [blockId, second], blockSizeBytes: 2 * CHUNK_BYTES };
     master.placeOf = () => ({ mountId: 1n, ufsPath, length: bytes.length, ...layout });
-    const rest = bytes.subarray(2 * SLOT_BYTES);
+    const rest = bytes.subarray(2 * CHUNK_BYTES);
     const openUfsBlockOptions = { blockInUfsTier: true, mountId: 1n, noCache: true };
     const read = (ufs: Partial<typeof openUfsBlockOptions> = openUfsBlockOptions) =>
       readBlock(channel, { blockId: second, length: rest.length, openUfsBlockOptions: ufs });
@@ -139,11 +139,11 @@ test("a block that is removed stays for its reader, and one that is given up lea
     const call = await channel.bidi(writeBlockShape);
     call.send({ command: { ...COMMAND, id: blockIdOf(2n, 0) } });
     for (let count = 0; count < 3; count++)
-      call.send({ chunk: { data: bytes.subarray(0, SLOT_BYTES) } });
+      call.send({ chunk: { data: bytes.subarray(0, CHUNK_BYTES) } });
     await until(() => hidden(fixture).length === 2);
     call.cancel();
     await until(() => readdirSync(join(fixture.blocksFolder, "overflow")).length === 1);
-    const range = { startBytes: 0, endBytes: bytes.length, pieceBytes: SLOT_BYTES / 4 };
+    const range = { startBytes: 0, endBytes: bytes.length, pieceBytes: CHUNK_BYTES / 4 };
     const read: Buffer[] = [];
     for await (const piece of opened?.pieces(range, (all) =>
       Buffer.concat(all.map((one) => one.bytes)),
@@ -176,7 +176,7 @@ test("readers of a store that hangs do not hold up those of cached blocks", () =
       const cached = blockIdOf(2n, 0);
       await writeBlock(channel, { id: cached }, bytes.subarray(0, 5));
       await writeBlock(channel, COMMAND, bytes);
-      const reads = Array.from({ length: 2 * SLOT_COUNT }, () => readBlock(channel, whole));
+      const reads = Array.from({ length: 8 }, () => readBlock(channel, whole));
       await until(() => held.length === reads.length);
       assert.deepEqual(
         await readBlock(channel, { blockId: cached, length: 5 }),

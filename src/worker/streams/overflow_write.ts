@@ -7,6 +7,7 @@
 
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -17,7 +18,7 @@ import type { Sink } from "./write_ufs_file.ts";
 /** A block that was begun in the cache. */
 export interface BegunBlock {
   /** Resolves when the bytes are in its file. */
-  write(bytes: Uint8Array, positionBytes: number): Promise<void>;
+  write(payload: Payload, positionBytes: number): Promise<void>;
   commit(): Promise<unknown>;
   /** Copies its first bytes, also after a call has failed. */
   copyTo(writer: OverflowWriter, lengthBytes: number): Promise<void>;
@@ -39,7 +40,7 @@ export async function openOverflowing(
   try {
     const writer = await create();
     return new OverflowingWrite(deps, blockId, {
-      write: (bytes) => writer.append(bytes).then(() => writer.flush()),
+      write: (payload) => writer.append(payload).then(() => writer.flush()),
       commit: () => writer.commit(),
       copyTo: (target, lengthBytes) => writer.copyTo(target, lengthBytes),
       abort: () => writer.abort(),
@@ -75,13 +76,13 @@ export class OverflowingWrite implements Sink {
     return this.#lengthBytes;
   }
 
-  async append(bytes: Uint8Array): Promise<void> {
+  async append(payload: Payload): Promise<void> {
     await this.#step(
-      (cached) => cached.write(bytes, this.#lengthBytes),
-      (stored) => stored.append(bytes),
+      (cached) => cached.write(payload, this.#lengthBytes),
+      (stored) => stored.append(payload),
     );
-    this.#lengthBytes += bytes.length;
-    this.#deps.counters.bytesWritten += bytes.length;
+    this.#lengthBytes += payload.length;
+    this.#deps.counters.bytesWritten += payload.length;
   }
 
   async flush(): Promise<void> {}

@@ -20,8 +20,9 @@ import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { UfsPrefix, UfsStaging, UfsStagingWriter } from "../../ufs/under_file_system.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
-import { BlockCopier, type CopierDeps } from "./block_copier.ts";
 import type { Mounts } from "./mounts.ts";
+import type { WholeBlockDeps } from "./whole_block.ts";
+import { readWholeBlock } from "./whole_block.ts";
 
 /**
  * Files of a mount persisted at a time. Each holds a buffer of up to 8 MiB. The master's scheduler
@@ -30,7 +31,7 @@ import type { Mounts } from "./mounts.ts";
 const RUNNING_MAX = 32;
 const MODE_DEFAULT = 0o644;
 
-export type PersistDeps = CopierDeps & {
+export type PersistDeps = WholeBlockDeps & {
   readonly mounts: Mounts;
   readonly files: FileStates;
 };
@@ -183,8 +184,8 @@ export class Persister {
       storedBytes -= startBytes;
       if (startBytes === length) continue;
       const id = blockId as BlockId; // the master gave it out
-      for await (const piece of new BlockCopier(this.#deps, id, length, startBytes).pieces()) {
-        await writer.write(piece);
+      for await (using piece of readWholeBlock(this.#deps, id, length, startBytes)) {
+        await writer.write(piece.bytes, piece.crcs);
         this.#deps.store.notePersisting();
       }
     }

@@ -2,8 +2,8 @@
  * ReadBlock: sends a block's verified bytes as a stream of chunks. They come from this worker's
  * copy, from a peer, or from the under store.
  *
- * A stream holds at most two batches of messages: one that is being sent, and the next. They stay
- * in their slots while enough of these are free. A client that acknowledges bytes is sent at most
+ * A stream holds at most two chunks that are being sent, and reads one more ahead.
+ * A client that acknowledges bytes is sent at most
  * READ_WINDOW_BYTES more than it has acknowledged; for others the transport's flow control applies.
  * When the client half-closes, it wants no more bytes, and the stream ends with OK.
  * @module
@@ -11,9 +11,12 @@
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { CHUNK_TAG } from "../../kernels/block_kernel.ts";
 import type { ReadRequest } from "../../proto/gen/block_worker.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
+import { FramedChunk } from "../../rpc/chunks.ts";
 import type { ReadMessage } from "../../rpc/read_messages.ts";
 import type { BidiHandler, CallContext, Outbound } from "../../rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
@@ -38,16 +41,16 @@ const COUNTERS = {
 } as const;
 
 /** A handover must not keep a decommissioned worker busy: its readers have other sources. */
-export function activeCountOf({ routing }: Pick<ReadMessage, "routing">): number {
+function activeCountOf({ routing }: Pick<ReadMessage, "routing">): number {
   return routing === Routing.HOLDER ? 0 : 1;
 }
 
-export function readerOf(range: BlockRange, context: CallContext, usage: UsageMeter): Reader {
+function readerOf(range: BlockRange, context: CallContext, usage: UsageMeter): Reader {
   return isOfPeer(range) || range.routing === Routing.HOLDER ? PEER : usage.clientOf(context);
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
-export function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
+function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
   const { blockId, offset = 0, length = 0, chunkSize } = request;
   if (blockId === undefined || offset < 0 || length <= 0)
     throw new RockpoolError(
@@ -55,11 +58,16 @@ export function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange
       `Cannot read block ${blockId ?? "(none)"} at offset ${offset}, length ${length}`,
       "Ask for a block, an offset from 0 and a positive length",
     );
+  const chunkBytes = Math.max(1, Math.min(chunkSize ?? CHUNK_BYTES, CHUNK_BYTES));
+  const wantsChecksums = request.wantsChecksums === true;
   return {
     blockId: blockId as BlockId, // the client says so; for any other number the store has no block
     startBytes: offset,
     endBytes: offset + length,
-    chunkBytes: Math.max(1, Math.min(chunkSize ?? SLOT_BYTES, SLOT_BYTES)),
+    chunkBytes,
+    wantsChecksums,
+    // Checksums that are computed for a part of a page would cover up its damage.
+    isVerifiedByReader: wantsChecksums && !request.suspectsDamage && chunkBytes % PAGE_BYTES === 0,
     ufs: request.openUfsBlockOptions ?? null,
     routing: request.routing ?? Routing.DIRECT,
     sourceId: request.sourceId,
@@ -77,7 +85,7 @@ export type OtherCopies = {
 
 export function readBlockHandler(
   deps: ReadDeps & OtherCopies & Metered,
-): BidiHandler<ReadMessage, Uint8Array> {
+): BidiHandler<ReadMessage, FramedChunk> {
   return async (requests, out, context) => {
     const iterator = requests[Symbol.asyncIterator]();
     const first = await iterator.next();
@@ -131,15 +139,10 @@ function archived(error: StoreError, knowsRefusals: boolean): RockpoolError {
   });
 }
 
-/** Gives back the memory of messages that are not sent. */
-function drop(batch: Batch | null, sentCount = 0): void {
-  for (const { release } of batch?.messages.slice(sentCount) ?? []) release?.();
-}
-
 class BlockRead {
   readonly #range: BlockRange;
   readonly #progress: ReadProgress;
-  readonly #out: Outbound<Uint8Array>;
+  readonly #out: Outbound<FramedChunk>;
   readonly #deps: ReadDeps & Metered;
   readonly #context: CallContext;
   readonly #reader: Reader;
@@ -157,7 +160,7 @@ class BlockRead {
   constructor(
     range: BlockRange,
     progress: ReadProgress,
-    out: Outbound<Uint8Array>,
+    out: Outbound<FramedChunk>,
     context: CallContext,
     deps: ReadDeps & Metered,
   ) {
@@ -227,29 +230,31 @@ class BlockRead {
   }
 
   async #send(batch: Batch): Promise<void> {
-    const next = this.#position + batch.lengthBytes;
+    const next = this.#position + batch.payload.length;
     const [startBytes, waitMs] = [this.#position, this.#lap()];
     if (batch.origin === "store") this.#context.noteStoreWait?.(waitMs);
     if (this.#origin === "cache") this.#origin = batch.origin;
-    this.#deps.counters[COUNTERS[batch.origin]] += batch.lengthBytes;
+    this.#deps.counters[COUNTERS[batch.origin]] += batch.payload.length;
     if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
       this.#ahead.catch(() => {}); // thrown where the batch is awaited
     }
-    let sentCount = 0;
+    const { chunkBytes, wantsChecksums } = this.#range;
     try {
-      for (const { message, lengthBytes, release } of batch.messages) {
+      while (this.#position < next) {
         await this.#progress.allows(this.#position);
         if (this.#progress.isEnough) return;
-        sentCount++;
-        const hasRoom = this.#out.send(message, release ?? undefined);
-        this.#position += lengthBytes;
-        this.#deps.counters.bytesSent += lengthBytes;
+        const at = this.#position - startBytes;
+        using data = batch.payload.slice(at, at + chunkBytes);
+        const crcs = wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
+        const hasRoom = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
+        this.#position += data.length;
+        this.#deps.counters.bytesSent += data.length;
         if (!hasRoom) await Promise.race([this.#out.drained(), this.#progress.over]);
       }
       if (next < (this.#source?.endBytes ?? 0)) await this.#progress.allows(next);
     } finally {
-      drop(batch, sentCount);
+      batch.payload.release();
       const [{ blockId }, bytes] = [this.#range, this.#position - startBytes];
       const usage = this.#deps.usage.addRead(this.#reader, blockId, batch.origin, bytes, waitMs);
       const sendMs = this.#lap();
@@ -263,7 +268,7 @@ class BlockRead {
     const source = this.#source;
     this.#source = null;
     const [ahead] = await Promise.allSettled([this.#ahead]);
-    if (this.#ahead !== null && ahead.status === "fulfilled") drop(ahead.value);
+    if (this.#ahead !== null && ahead.status === "fulfilled") ahead.value?.payload.release();
     this.#ahead = null;
     await source?.close();
   }

@@ -2,6 +2,9 @@
  * Caches a small write-through file in a pack, like one that is read from its under store.
  * @module
  */
+
+import { Payload } from "../../data_plane/payload.ts";
+import { copyOf } from "../../kernels/copy_bytes.ts";
 import type { Sink } from "./write_ufs_file.ts";
 
 /** So much of each stream may wait in memory. */
@@ -10,24 +13,24 @@ const HELD_BYTES_MAX = 64 * 1024;
 type Targets = {
   /** Begins the block in a file of its own. */
   readonly open: () => Promise<Sink>;
-  readonly pack: (bytes: Uint8Array) => Promise<void>;
+  readonly pack: (payload: Payload) => Promise<void>;
 };
 
 /** The first block of a file. A short first chunk is held until more follows, or the end. */
 export class SmallCopy implements Sink {
   readonly #targets: Targets;
-  #held: Uint8Array | null = null;
+  #held: Payload | null = null;
   #file: Promise<Sink> | null = null;
 
   constructor(targets: Targets) {
     this.#targets = targets;
   }
 
-  async append(bytes: Uint8Array): Promise<void> {
+  async append(payload: Payload): Promise<void> {
     const isFirst = this.#held === null && this.#file === null;
-    if (isFirst && bytes.length > 0 && bytes.length <= HELD_BYTES_MAX)
-      this.#held = Buffer.from(bytes);
-    else await (await this.#spill()).append(bytes);
+    if (isFirst && payload.length > 0 && payload.length <= HELD_BYTES_MAX)
+      this.#held = Payload.of(copyOf(payload.bytes), payload.crcs);
+    else await (await this.#spill()).append(payload);
   }
 
   async flush(): Promise<void> {

@@ -3,7 +3,7 @@ import { mkdirSync, renameSync, statSync, utimesSync, writeFileSync } from "node
 import { join } from "node:path";
 import { test } from "node:test";
 import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
 import { FakeS3 } from "../../ufs/s3/s3_fixture.ts";
@@ -11,7 +11,7 @@ import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
 import { type Fixture, withWorker } from "../worker_fixture.ts";
 
 const { methods } = BlockWorker;
-const BLOCK_BYTES = SLOT_BYTES;
+const BLOCK_BYTES = CHUNK_BYTES;
 
 function versionOf(path: string): string {
   const { mtimeMs, size, ino } = statSync(path);
@@ -43,7 +43,7 @@ function fileIn({ ufsFolder, channel }: Fixture) {
     /** Reads a block, and returns the letters in it. */
     async read(container: number, sequence: number): Promise<string> {
       const call = await channel.bidi(methods.ReadBlock);
-      call.send({ ...requestOf(container, sequence), offset: 0, chunkSize: SLOT_BYTES });
+      call.send({ ...requestOf(container, sequence), offset: 0, chunkSize: CHUNK_BYTES });
       const letters = new Set<string>();
       let length = 0;
       for await (const { chunk } of call.responses) {
@@ -166,7 +166,7 @@ test("an archived file that no other worker has is refused for good", async () =
           [readBlockCall, "FAILED_PRECONDITION", [own, other]], // found there by the next attempt
         ] as const) {
           master.places.set(blockId, places);
-          const call = await channel.bidi(shape);
+          const call = await channel.bidi(shape as typeof methods.ReadBlock);
           const openUfsBlockOptions = { ufsPath: "s3://bucket/f", mountId: 1n, blockSize: 5 };
           call.send({ blockId, offset: 0, length: 5, openUfsBlockOptions });
           const message = status === "FAILED_PRECONDITION" ? /InvalidObjectState/ : refusal;

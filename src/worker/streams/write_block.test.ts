@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
 import { withWorker } from "../worker_fixture.ts";
@@ -18,7 +18,7 @@ const read = (channel: RpcChannel, length: number, blockId = id) =>
 
 test("a block whose commit got no answer can be written again on the same worker", () =>
   withWorker(async ({ channel, master, worker }) => {
-    const bytes = randomBytes(SLOT_BYTES + 5);
+    const bytes = randomBytes(CHUNK_BYTES + 5);
     await write(channel, bytes, false);
     await assert.rejects(write(channel, bytes, false), { status: "ALREADY_EXISTS" });
     await write(channel, bytes, true);
@@ -65,13 +65,13 @@ test("a block that a client wrote by itself until there was no room goes on in a
   withWorker(
     async ({ channel, master, worker }) => {
       const { CreateLocalBlock, WriteBlock, RemoveBlock } = BlockWorker.methods;
-      const bytes = randomBytes(3 * SLOT_BYTES);
-      const begunBytes = SLOT_BYTES + 7;
+      const bytes = randomBytes(3 * CHUNK_BYTES);
+      const begunBytes = CHUNK_BYTES + 7;
       const blockId = blockIdOf(2n, 0);
-      await write(channel, randomBytes(2 * SLOT_BYTES), false);
+      await write(channel, randomBytes(2 * CHUNK_BYTES), false);
       const begin = async (cleanupOnFailure: boolean) => {
         const local = await channel.bidi(CreateLocalBlock);
-        const request = { blockId, spaceToReserve: 2 * SLOT_BYTES, cleanupOnFailure };
+        const request = { blockId, spaceToReserve: 2 * CHUNK_BYTES, cleanupOnFailure };
         local.send(request);
         const path = (await local.responses.next()).value?.path ?? "";
         writeFileSync(path, bytes.subarray(0, begunBytes), { flag: "a" });
@@ -90,8 +90,8 @@ test("a block that a client wrote by itself until there was no room goes on in a
       await assert.rejects(lost.responses.next(), { status: "INVALID_ARGUMENT" });
       const rest = await begin(false);
       await channel.unary(RemoveBlock, { blockId: id });
-      for (let at = begunBytes; at < bytes.length; at += SLOT_BYTES)
-        rest.send({ chunk: { data: bytes.subarray(at, at + SLOT_BYTES) } });
+      for (let at = begunBytes; at < bytes.length; at += CHUNK_BYTES)
+        rest.send({ chunk: { data: bytes.subarray(at, at + CHUNK_BYTES) } });
       rest.send({ command: { id: blockId, offset: bytes.length, flush: true } });
       assert.equal((await rest.responses.next()).value?.offset, bytes.length);
       rest.end();
@@ -100,14 +100,14 @@ test("a block that a client wrote by itself until there was no room goes on in a
       assert.deepEqual(await read(channel, bytes.length, blockId), bytes);
       assert.equal(worker.status().tiers[0]?.usedBytes, bytes.length);
     },
-    { quotaBytes: 4 * SLOT_BYTES },
+    { quotaBytes: 4 * CHUNK_BYTES },
   ));
 
 test("a block gives its room back when its file is gone before a stream goes on with it", () =>
   withWorker(async ({ channel, worker }) => {
     const { CreateLocalBlock, WriteBlock } = BlockWorker.methods;
     const local = await channel.bidi(CreateLocalBlock);
-    local.send({ blockId: id, spaceToReserve: SLOT_BYTES });
+    local.send({ blockId: id, spaceToReserve: CHUNK_BYTES });
     rmSync((await local.responses.next()).value?.path ?? "");
     const rest = await channel.bidi(WriteBlock);
     rest.send({ command: { type: 2, id } });

@@ -18,9 +18,11 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
+import { hasReason, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, sequenceOf } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
 import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
@@ -89,7 +91,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
-        const { command, chunk, commitLength } = message;
+        const { command, commitLength } = message;
+        using payload = message.payload;
         if (sink === null) {
           // Only Rockpool's clients announce an explicit commit.
           isJava = message.isCommitExplicit !== true;
@@ -123,9 +126,9 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           if (command.flush !== true) continue;
           await sink.flush();
           out.send({ offset: positionBytes });
-        } else if (chunk?.data !== undefined) {
-          await Promise.all([sink.append(chunk.data), blocks?.append(chunk.data)]);
-          positionBytes += chunk.data.length;
+        } else if (payload !== undefined) {
+          await appendToBoth(sink, blocks, payload);
+          positionBytes += payload.length;
         } else if (commitLength !== undefined) {
           checkCommit(commitLength, positionBytes);
           mayCommit = true;
@@ -140,12 +143,21 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       ]);
       if (last) out.send({ ...last, lastBlockWorkerId });
     } catch (error) {
+      if (hasReason(error, "CHECKSUM_MISMATCH")) dataPlane().noteMismatch(context.peer);
       throw isJava ? forJava(error) : error;
     } finally {
       deps.counters.writesActive--;
       await Promise.all([sink?.abort(), blocks?.abort()]);
     }
   };
+}
+
+/** Both borrow the payload, so a failure of one waits for the other. */
+async function appendToBoth(sink: Sink, blocks: BlocksAlong | null, payload: Payload) {
+  if (blocks === null) return sink.append(payload);
+  const both = [sink.append(payload), blocks.append(payload)];
+  await Promise.allSettled(both);
+  await Promise.all(both);
 }
 
 function checkCommit(lengthBytes: number, positionBytes: number): void {
@@ -214,9 +226,9 @@ async function openCopySink(
   checkOffset(command, 0);
   if (sequenceOf(blockId) > 0 || command.pinOnCreate || !deps.store.recovery.isListed)
     return open();
-  const pack = async (bytes: Uint8Array) => {
-    await deps.store.cacheSmall(blockId, bytes, { place: placeOf(command), ...wait });
-    deps.counters.bytesWritten += bytes.length;
+  const pack = async (payload: Payload) => {
+    await deps.store.cacheSmall(blockId, payload, { place: placeOf(command), ...wait });
+    deps.counters.bytesWritten += payload.length;
   };
   return new SmallCopy({ open, pack });
 }
@@ -266,8 +278,8 @@ async function openKnownBlock(
   if (reader === null) return null;
   let lengthBytes = 0;
   return {
-    append: async (bytes) => {
-      lengthBytes += bytes.length;
+    append: async (payload) => {
+      lengthBytes += payload.length;
     },
     flush: async () => {},
     commit: async (isWithFile) => {
@@ -296,7 +308,7 @@ function createWriter(
   const blockId = command.id as BlockId; // the client says that it is a block id; the master refuses a block that belongs to no file
   return store.createWriter(blockId, {
     reserveBytes: 0,
-    expectedBytes: Math.max(0, command.spaceToReserve ?? SLOT_BYTES),
+    expectedBytes: Math.max(0, command.spaceToReserve ?? CHUNK_BYTES),
     isPinned: command.pinOnCreate === true,
     place: placeOf(command),
     ...wait,
@@ -315,9 +327,9 @@ async function openBlockSink(
 ): Promise<Sink> {
   const writer = await createWriter(command, deps, wait);
   return {
-    append: async (bytes) => {
-      await writer.append(bytes);
-      deps.counters.bytesWritten += bytes.length;
+    append: async (payload) => {
+      await writer.append(payload);
+      deps.counters.bytesWritten += payload.length;
     },
     flush: () => writer.flush(),
     commit: async (isWithFile) => {

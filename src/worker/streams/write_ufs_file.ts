@@ -15,6 +15,7 @@ import {
   type StagingWriter,
   stagingPathIn,
 } from "../../common/staging.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
 import { UserRights } from "../../proto/gen/rockpool_internal.ts";
 import type { UfsCreateOptions, UfsWriter } from "../../ufs/under_file_system.ts";
@@ -25,7 +26,7 @@ import type { Receipts } from "./receipts.ts";
 
 /** Target of one WriteBlock stream. */
 export interface Sink {
-  append(bytes: Uint8Array): Promise<void>;
+  append(payload: Payload): Promise<void>;
   flush(): Promise<void>;
   /**
    * @param isWithFile whether the client commits a block's length when it completes the file
@@ -92,10 +93,10 @@ export async function openUfsSink(
   let lengthBytes = 0;
   let isOver = false;
   return {
-    append: async (bytes) => {
-      await writer.write(bytes).catch(refuse);
-      lengthBytes += bytes.length;
-      counters.bytesWrittenUfs += bytes.length;
+    append: async (payload) => {
+      await writer.write(payload.bytes, payload.crcs).catch(refuse);
+      lengthBytes += payload.length;
+      counters.bytesWrittenUfs += payload.length;
       store.noteWriteThrough();
     },
     flush: async () => {},

@@ -102,7 +102,7 @@ function configure(host: string, site: Site): Configuration {
     ...securityProperties(site),
     "rockpool.master.persistence.blacklist.max.delay": String(STAGING_DELAY_MS),
     "rockpool.s3.port": String(S3_PORT),
-    "rockpool.worker.reader.processes": "0",
+    "rockpool.data.threads": "0",
     "s3a.accessKeyId": "-",
     "s3a.secretKey": "-",
   };

@@ -8,7 +8,7 @@
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../../common/ids.ts";
-import { SLOT_BYTES } from "../../../common/limits.ts";
+import { CHUNK_BYTES } from "../../../common/limits.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 
 /**
@@ -80,7 +80,7 @@ export class WaitingWriters {
       ...{ writerCount: 0, untilMs: 0, blockBytes: 0, openBytes: 0 },
     };
     this.#files.set(fileId, file);
-    const countedBytes = openBytes > SLOT_BYTES ? openBytes : 0;
+    const countedBytes = openBytes > CHUNK_BYTES ? openBytes : 0;
     file.writerCount++;
     file.openBytes += countedBytes;
     file.blockBytes = this.#bytesBefore(blockId);

@@ -77,7 +77,7 @@ export class OverflowBlocks {
     for (const [key, note] of await this.#notes.readAll()) {
       const stored = { key, note, users: 0, isUnwanted: false };
       try {
-        this.#list(stored, decodePageChecksums(note.sideFile, this.#deps.kernels));
+        this.#list(stored, decodePageChecksums(note.sideFile));
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
         this.#stored.set(key, stored);
@@ -127,7 +127,7 @@ export class OverflowBlocks {
     // Without this note the file only stays behind when the worker is killed.
     await this.#notes.write(key, note).catch(unlessExpected);
     const publish = async (checksums: PageChecksums) => {
-      const sideFile = encodePageChecksums(checksums, this.#deps.kernels);
+      const sideFile = encodePageChecksums(checksums);
       await this.#writeNote(key, { ...note, sideFile });
       this.#list(stored, checksums);
       this.#deps.onChange({ kind: "added", blockId });
@@ -171,7 +171,6 @@ export class OverflowBlocks {
     return new BlockReader({
       blockId,
       open: { file, checksums: listed.checksums },
-      kernels: this.#deps.kernels,
       host: {
         damaged: async (reason) => {
           this.#unlist(listed);

@@ -1,15 +1,12 @@
 /**
  * Writes and reads the hidden file of one block in an under store (overflow_blocks.ts).
- *
- * No slot of kernel memory is held while the store is waited for, so that a store that hangs does
- * not stop the reads and writes of cached blocks.
  * @module
  */
 import { RockpoolError } from "../../../common/errors.ts";
 import type { BlockId } from "../../../common/ids.ts";
-import { PAGE_BYTES, SLOT_BYTES } from "../../../common/limits.ts";
-import type { Kernels } from "../../../kernels/kernels.ts";
-import type { SlotPool } from "../../../kernels/slot_pool.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../../common/limits.ts";
+import { dataPlane } from "../../../data_plane/current_plane.ts";
+import type { Payload } from "../../../data_plane/payload.ts";
 import type { HiddenFileReader, HiddenFileWriter } from "../../api/worker_api.ts";
 import type { DiskFile } from "../disk.ts";
 import { PageChecksumBuilder, type PageChecksums } from "../page_checksums.ts";
@@ -17,8 +14,6 @@ import { PageChecksumBuilder, type PageChecksums } from "../page_checksums.ts";
 type WriterParts = {
   readonly blockId: BlockId;
   readonly file: HiddenFileWriter;
-  readonly slots: SlotPool;
-  readonly kernels: Kernels;
   /** Lists the block, whose file is durable. */
   readonly publish: (checksums: PageChecksums) => Promise<void>;
   /** Has the file removed, which the store may have although its commit failed. */
@@ -33,7 +28,7 @@ export class OverflowWriter {
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
-    this.#checksums = new PageChecksumBuilder(parts.kernels);
+    this.#checksums = new PageChecksumBuilder();
   }
 
   /** The checksums of the bytes so far. */
@@ -41,16 +36,9 @@ export class OverflowWriter {
     return this.#checksums.finish(this.#parts.blockId);
   }
 
-  async append(bytes: Uint8Array): Promise<void> {
-    const { slots, file } = this.#parts;
-    for (let at = 0; at < bytes.length; at += SLOT_BYTES) {
-      const piece = bytes.subarray(at, at + SLOT_BYTES);
-      const slot = slots.take() ?? (await slots.whenFree());
-      slot.bytes.set(piece);
-      this.#checksums.append(slot.offsetBytes, piece.length);
-      slots.release(slot);
-    }
-    await file.write(bytes);
+  async append(payload: Payload): Promise<void> {
+    this.#checksums.append(payload);
+    await this.#parts.file.write(payload.bytes);
   }
 
   async commit(): Promise<void> {
@@ -82,11 +70,11 @@ export async function copyBegun(
   lengthBytes: number,
   written?: PageChecksums,
 ): Promise<void> {
-  const memory = Buffer.allocUnsafe(Math.min(SLOT_BYTES, lengthBytes));
   try {
-    for (let at = 0; at < lengthBytes; at += SLOT_BYTES) {
-      const piece = memory.subarray(0, lengthBytes - at);
-      await writer.append(piece.subarray(0, await file.read(piece, at)));
+    for (let at = 0; at < lengthBytes; at += CHUNK_BYTES) {
+      using buffer = dataPlane().pool.allocate(Math.min(CHUNK_BYTES, lengthBytes - at));
+      using piece = buffer.slice(0, await file.read(buffer.bytes, at));
+      await writer.append(piece);
     }
   } finally {
     await file.close();
@@ -102,7 +90,7 @@ export async function copyBegun(
   );
 }
 
-/** The file as a BlockReader reads it: a slot's length at a time. One call at a time. */
+/** The file as a BlockReader reads it: a chunk at a time. One call at a time. */
 export class OverflowFile {
   readonly #open: () => Promise<HiddenFileReader>;
   #reader: HiddenFileReader | null = null;
@@ -117,7 +105,7 @@ export class OverflowFile {
     if (this.#fetched?.positionBytes === positionBytes) return this.#fetched.bytes;
     this.#fetched = null;
     this.#reader ??= await this.#open();
-    this.#memory ??= Buffer.allocUnsafe(SLOT_BYTES);
+    this.#memory ??= Buffer.allocUnsafe(CHUNK_BYTES);
     const bytes = this.#memory.subarray(0, await this.#reader.read(this.#memory, positionBytes));
     this.#fetched = { positionBytes, bytes };
     return bytes;

@@ -9,7 +9,8 @@
  */
 import type { BlockId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import type { Kernels } from "../../../kernels/kernels.ts";
+import { dataPlane } from "../../../data_plane/current_plane.ts";
+import type { Payload } from "../../../data_plane/payload.ts";
 import type { OpenBlock } from "../block_reader.ts";
 import { type Disk, type DiskFile, type OpenMode, unlessOfDisk } from "../disk.ts";
 import { Cells } from "./cells.ts";
@@ -17,7 +18,6 @@ import { PACK_MAGIC, PackIndex } from "./pack_index.ts";
 
 export type PackDeps = {
   readonly disk: Disk;
-  readonly kernels: Kernels;
   readonly isSynced: boolean;
 };
 
@@ -51,7 +51,7 @@ export class Pack {
     this.path = path;
     this.#cellBytes = cellBytes;
     this.#deps = deps;
-    this.#index = new PackIndex(cellBytes, deps.kernels);
+    this.#index = new PackIndex(cellBytes);
   }
 
   get sizeBytes(): number {
@@ -78,14 +78,15 @@ export class Pack {
     };
   }
 
-  async add(id: BlockId, bytes: Uint8Array): Promise<void> {
+  async add(id: BlockId, payload: Payload): Promise<void> {
+    const crcs = await dataPlane().crcsOf(payload);
     invariant(!this.has(id), "a pack has a block once");
     while (this.#exclusive !== null || this.#files === null)
       await (this.#exclusive ?? this.#exclusively(() => this.#openFiles("create")));
     const cell = this.#cells.allocate();
-    this.#index.set(cell, id, bytes);
+    this.#index.set(cell, id, payload.length, crcs);
     try {
-      await this.#tracked(this.#fill(cell, id, bytes));
+      await this.#tracked(this.#fill(cell, id, payload.bytes));
     } catch (error) {
       // On a full disk, the new cell must not count as a hole whose space could be freed.
       await this.compact(() => false).catch(unlessOfDisk);

@@ -16,9 +16,9 @@
  * @module
  */
 import type { BlockId } from "../../../common/ids.ts";
-import { PAGE_BYTES } from "../../../common/limits.ts";
-import type { Kernels } from "../../../kernels/kernels.ts";
-import { type PageChecksums, pageCountOf } from "../page_checksums.ts";
+import { dataPlane } from "../../../data_plane/current_plane.ts";
+import { pageCountOf } from "../../../kernels/block_kernel.ts";
+import type { PageChecksums } from "../page_checksums.ts";
 
 export const PACK_MAGIC = Buffer.from("RPPACKS1", "latin1");
 const LENGTH_AT = 8;
@@ -34,14 +34,12 @@ export function cellBytesOf(lengthBytes: number): number {
 export class PackIndex {
   readonly #cellBytes: number;
   readonly #recordBytes: number;
-  readonly #kernels: Kernels;
   /** The bytes of the file, and zeros behind them. */
   #image = Buffer.from(PACK_MAGIC);
 
-  constructor(cellBytes: number, kernels: Kernels) {
+  constructor(cellBytes: number) {
     this.#cellBytes = cellBytes;
     this.#recordBytes = CRCS_AT + 4 * pageCountOf(cellBytes) + 4;
-    this.#kernels = kernels;
   }
 
   /** Takes over a file's bytes. @returns the number of records; 0 for another format */
@@ -85,17 +83,17 @@ export class PackIndex {
     const record = this.recordOf(cell);
     return (
       cellBytesOf(this.lengthOf(cell)) === this.#cellBytes &&
-      this.#kernels.crc32c(record.subarray(0, -4)) === record.readUInt32LE(record.length - 4)
+      dataPlane().kernel.crc32c(record.subarray(0, -4)) === record.readUInt32LE(record.length - 4)
     );
   }
 
   /** Fills in the record of a block. */
-  set(cell: number, id: BlockId, bytes: Uint8Array): void {
+  set(cell: number, id: BlockId, lengthBytes: number, crcs: Uint32Array): void {
     const record = this.recordOf(cell);
     record.writeBigUInt64LE(id);
-    record.writeUInt32LE(bytes.length, LENGTH_AT);
-    for (let start = 0, at = CRCS_AT; start < this.#cellBytes; start += PAGE_BYTES, at += 4)
-      record.writeUInt32LE(this.#kernels.crc32c(bytes.subarray(start, start + PAGE_BYTES)), at);
-    record.writeUInt32LE(this.#kernels.crc32c(record.subarray(0, -4)), record.length - 4);
+    record.writeUInt32LE(lengthBytes, LENGTH_AT);
+    for (let page = 0; page < pageCountOf(this.#cellBytes); page++)
+      record.writeUInt32LE(crcs[page] ?? 0, CRCS_AT + 4 * page);
+    record.writeUInt32LE(dataPlane().kernel.crc32c(record.subarray(0, -4)), record.length - 4);
   }
 }

@@ -16,7 +16,7 @@ import {
   open,
   pattern,
   read,
-  slots,
+  readOnce,
   write,
 } from "../store_fixture.ts";
 import { cellBytesOf } from "./pack_index.ts";
@@ -74,9 +74,7 @@ test("eviction gives the space back, while a reader keeps its bytes", () =>
     const reader = (await store.openReader(id(4))) ?? assert.fail();
     for (const n of [1, 2, 4]) await store.remove(id(n));
     await cacheAll(store, [5, 6]);
-    const slot = await slots.whenFree();
-    assert.ok(bytesOf(4).equals(await reader.read(slot, 0, SIZE)));
-    slots.release(slot);
+    assert.ok(bytesOf(4).equals(await readOnce(reader, 0, SIZE)));
     await reader.close();
     await write(store, id(9), pattern(3 * SIZE, 9));
     assert.equal(packedBytes(folder), SIZE);
@@ -139,9 +137,7 @@ test("concurrent caching, reads, short circuits and removals keep bytes and spac
     remove: (store: BlockStore, n: number) => store.remove(id(n)),
     async read(store: BlockStore, n: number) {
       const reader = await store.openReader(id(n));
-      const slot = await slots.whenFree();
-      if (reader !== null) assert.ok(contentOf(n).equals(await reader.read(slot, 0, SIZE)));
-      slots.release(slot);
+      if (reader !== null) assert.ok(contentOf(n).equals(await readOnce(reader, 0, SIZE)));
       await reader?.close();
     },
     async lend(store: BlockStore, n: number) {

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
 import { UserClients } from "../../../../src/client/user_clients.ts";
+import { Payload, releaseAll } from "../../../../src/data_plane/payload.ts";
 import { Spool } from "../../../../src/fuse/files/scratch.ts";
 import { Accounts } from "../../../../src/fuse/host/accounts.ts";
 import type { FuseRequest } from "../../../../src/fuse/kernel/request.ts";
@@ -59,7 +60,12 @@ async function serve(files: FileSystem, kernel: Caches, options: MountOptions) {
     async answer(request: FuseRequest): Promise<Buffer> {
       const answer = await mounted.answer(request);
       log?.flush();
-      return Buffer.concat(answer === null ? [] : [answer.header, ...(answer.pieces ?? [])]);
+      const pieces = answer === null ? [] : [answer.header, ...(answer.pieces ?? [])];
+      const bytes = Buffer.concat(
+        pieces.map((each) => (each instanceof Payload ? each.bytes : each)),
+      );
+      releaseAll(pieces.filter((each) => each instanceof Payload));
+      return bytes;
     },
     prepareHandover: () => mounted.suspend().then(() => log?.snapshot()),
   };

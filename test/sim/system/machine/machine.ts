@@ -37,6 +37,7 @@ export function machine(): Machine {
 }
 
 export class Machine {
+  readonly seed: number;
   readonly scheduler = new Scheduler();
   readonly processes: Process[] = [];
   /** The process of the test itself, which no fault hits. */
@@ -52,6 +53,7 @@ export class Machine {
   #skippedMs = 0;
 
   constructor(seed: number) {
+    this.seed = seed;
     this.entropy = new SimRandom(seed).fork("entropy");
     this.timing = new SimRandom(seed).fork("timing");
     active = this;

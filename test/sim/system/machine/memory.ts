@@ -5,7 +5,7 @@
  */
 import { machine } from "./machine.ts";
 
-/** Covers a module's static data. The I/O slots behind it are always written before they are read. */
+/** Covers a module's static data. The buffers behind it are always written before they are read. */
 const CLEARED_BYTES = 256 * 1024;
 
 export function poolMemories(): void {

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cpuQuota } from "../world/cpu_quota.ts";
+import { defaultThreadCount } from "./data_plane.ts";
+
+test("small hosts and containers get no data threads", () => {
+  const counts = [2, 3, 4, 9, 192].map((cores) =>
+    defaultThreadCount({ cores, memoryBytes: 2 ** 36 }),
+  );
+  assert.deepEqual(counts, [0, 0, 2, 4, 16]);
+  assert.equal(defaultThreadCount({ cores: 64, memoryBytes: 2 ** 29 }), 0);
+  assert.equal(defaultThreadCount({ cores: 64, memoryBytes: 2 ** 31 }), 4);
+});
+
+test("the lowest CPU quota of a process's control groups counts", () => {
+  const quotaOf = (files: Record<string, string>) =>
+    cpuQuota((path) => files[path.replace("/sys/fs/cgroup", "")] ?? "");
+  assert.equal(quotaOf({}), Infinity);
+  assert.equal(
+    quotaOf({ "/cpu/cpu.cfs_quota_us": "-1\n", "/cpu/cpu.cfs_period_us": "100000\n" }),
+    Infinity,
+  );
+  assert.equal(
+    quotaOf({ "/cpu/cpu.cfs_quota_us": "50000\n", "/cpu/cpu.cfs_period_us": "100000\n" }),
+    0.5,
+  );
+  const nested = { "/a/b/cpu.max": "max 100000\n", "/a/cpu.max": "400000 100000\n" };
+  assert.equal(quotaOf({ "/proc/self/cgroup": "0::/a/b\n", ...nested }), 4);
+});

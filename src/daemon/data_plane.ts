@@ -1,0 +1,93 @@
+/**
+ * Sizes the data plane of a daemon by its host, and starts it.
+ * @module
+ */
+import { availableParallelism, totalmem } from "node:os";
+import { EXIT } from "../common/errors.ts";
+import { CommonKeys } from "../conf/common_keys.ts";
+import type { Configuration } from "../conf/configuration.ts";
+import { WorkerKeys } from "../conf/worker_keys.ts";
+import { CLIENT_BUDGET_BYTES, openDataPlane, useDataPlane } from "../data_plane/current_plane.ts";
+import type { DataPlane } from "../data_plane/data_plane.ts";
+import type { Metrics } from "../telemetry/metrics.ts";
+import { cpuQuota } from "../world/cpu_quota.ts";
+import type { DaemonContext } from "./daemon.ts";
+
+const MiB = 1024 * 1024;
+const THREADS_MAX = 16;
+/** Each thread needs a heap, and buffers for its connections. */
+const MEMORY_PER_THREAD_BYTES = 512 * MiB;
+const BUFFERS_PER_THREAD_BYTES = 64 * MiB;
+/** For a worker's chunks in transit and its uploads, beside its fetches. */
+const WORKER_BUFFERS_BYTES = 512 * MiB;
+
+export type Host = { readonly cores: number; readonly memoryBytes: number };
+
+/** One thread for every two cores. A single one would only add hops, so small hosts get none. */
+export function defaultThreadCount({ cores, memoryBytes }: Host): number {
+  const count = Math.floor(Math.min(cores / 2, memoryBytes / MEMORY_PER_THREAD_BYTES, THREADS_MAX));
+  return count < 2 ? 0 : count;
+}
+
+/** Within the limits of its container. */
+function thisHost(): Host {
+  return {
+    cores: Math.min(availableParallelism(), cpuQuota()),
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+  };
+}
+
+function threadCountOf(kind: string, configuration: Configuration): number {
+  if (!["worker", "proxy", "fuse"].includes(kind)) return 0;
+  const readerCount = kind === "worker" ? configuration.get(WorkerKeys.readerProcesses) : null;
+  return configuration.get(CommonKeys.dataThreads) ?? readerCount ?? defaultThreadCount(thisHost());
+}
+
+export async function startDataPlane(kind: string, context: DaemonContext): Promise<void> {
+  const { configuration, telemetry, scriptFolder, fatal } = context;
+  const threadCount = threadCountOf(kind, configuration);
+  const ownBytes =
+    kind === "worker"
+      ? configuration.get(WorkerKeys.fetchMemory) + WORKER_BUFFERS_BYTES
+      : CLIENT_BUDGET_BYTES;
+  const budgetBytes =
+    configuration.get(CommonKeys.bufferMemory) ?? ownBytes + threadCount * BUFFERS_PER_THREAD_BYTES;
+  const flavour = configuration.get(CommonKeys.rockpoolCore);
+  const plane = openDataPlane({ flavour, budgetBytes, threadCount });
+  useDataPlane(() => plane);
+  const log = telemetry.listen<{ kind: "checksumMismatch"; peer: string }>("data", {
+    checksumMismatch: "warn",
+  });
+  plane.onMismatch = (peer) => log({ kind: "checksumMismatch", peer });
+  await plane.startThreads({
+    script: new URL("data_thread.js", scriptFolder),
+    onFailure: (error) => fatal(EXIT.invariant, "dataThreadFailed", { error }),
+  });
+  serveMetrics(plane, telemetry.metrics);
+}
+
+function serveMetrics({ mismatches, pool, threads }: DataPlane, metrics: Metrics): void {
+  metrics.serveFamily({
+    name: "Rockpool.ChecksumMismatches",
+    help: "Chunks that were damaged in transit, by the host that has sent them",
+    kind: "counter",
+    label: "peer",
+    read: () => [...mismatches],
+  });
+  metrics.serve({
+    name: "Rockpool.BufferBytes",
+    help: "Bytes of the buffer pool that are in use",
+    kind: "gauge",
+    read: () => pool.capacityBytes - pool.freeBytes,
+  });
+  metrics.serveFamily({
+    name: "Rockpool.ThreadBusySeconds",
+    help: "Time for which the main thread and each data thread have worked",
+    kind: "counter",
+    label: "thread",
+    read: () => [
+      ["main", performance.eventLoopUtilization().active / 1000],
+      ...threads.map((one, at) => [`data${at + 1}`, one.utilization.active / 1000] as const),
+    ],
+  });
+}

@@ -1,0 +1,104 @@
+/**
+ * The buffers of a process, under one budget.
+ *
+ * Nothing waits for a buffer, so slow peers cannot deadlock each other. When the budget is used up,
+ * producers slow down instead: streams go on with one page at a time (`chunkBytes`), and optional
+ * work does not begin (`hasSpare`). Bytes that a flow-control window or a quota has already
+ * admitted go to the heap.
+ * @module
+ */
+import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
+import { mark } from "../common/marks.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
+import { type Arena, UNIT_BYTES } from "./arena.ts";
+import { lengthOfAll, Payload } from "./payload.ts";
+
+/** Shorter buffers come from Node's own pool, which costs less. */
+const POOLED_BYTES_MIN = UNIT_BYTES / 4;
+
+/** A reference on its way to another thread: a place in the arena, or a copy of the bytes. */
+export type PayloadTicket = readonly [
+  bytes: number | Uint8Array,
+  lengthBytes: number,
+  crcs: readonly number[] | null,
+];
+
+export class BufferPool {
+  readonly #arena: Arena;
+
+  constructor(arena: Arena) {
+    this.#arena = arena;
+  }
+
+  get capacityBytes(): number {
+    return this.#arena.capacityBytes;
+  }
+
+  get freeBytes(): number {
+    return this.#arena.freeBytes;
+  }
+
+  /** How much a stream may read at a time. */
+  get chunkBytes(): number {
+    if (this.freeBytes >= this.capacityBytes / 16) return CHUNK_BYTES;
+    mark("bufferPool.backPressure");
+    return PAGE_BYTES;
+  }
+
+  /** Whether work that nobody waits for may take so much. */
+  hasSpare(lengthBytes: number): boolean {
+    return this.freeBytes - lengthBytes >= this.capacityBytes / 8;
+  }
+
+  /** A buffer with any content, for the caller to fill. */
+  allocate(lengthBytes: number): Payload {
+    const bytes = lengthBytes < POOLED_BYTES_MIN ? null : this.#arena.allocate(lengthBytes);
+    if (bytes !== null) return new Payload(bytes, null, this.#arena);
+    return new Payload(Buffer.allocUnsafe(lengthBytes), null, null);
+  }
+
+  /** A reference to bytes that lie in a buffer of this pool; null for all others. */
+  share(bytes: Uint8Array): Payload | null {
+    if (!this.#arena.contains(bytes)) return null;
+    this.#arena.retain(bytes);
+    return new Payload(this.#arena.viewAt(bytes.byteOffset, bytes.length), null, this.#arena);
+  }
+
+  /** Keeps bytes that their owner may overwrite or release: by a reference, or else by a copy. */
+  keep(bytes: Uint8Array): Payload {
+    const shared = this.share(bytes);
+    if (shared !== null) return shared;
+    const copy = this.allocate(bytes.length);
+    copyBytes(bytes, copy.bytes);
+    return copy;
+  }
+
+  /** Makes one payload of consecutive pieces. Several are copied, with their checksums. */
+  join(pieces: readonly Payload[]): Payload {
+    const [first] = pieces;
+    if (first !== undefined && pieces.length === 1) return first.slice();
+    const joined = this.allocate(lengthOfAll(pieces));
+    let crcs: number[] | null = [];
+    let at = 0;
+    for (const piece of pieces) {
+      if (piece.crcs === null || at % PAGE_BYTES !== 0) crcs = null;
+      else crcs?.push(...piece.crcs);
+      copyBytes(piece.bytes, joined.bytes, at);
+      at += piece.length;
+    }
+    joined.crcs = crcs && Uint32Array.from(crcs);
+    return joined;
+  }
+
+  /** Makes a reference that another thread must `redeem`. */
+  ticketOf({ bytes, length, crcs, isShared }: Payload): PayloadTicket {
+    if (isShared) this.#arena.retain(bytes);
+    return [isShared ? bytes.byteOffset : new Uint8Array(bytes), length, crcs && Array.from(crcs)];
+  }
+
+  redeem([bytes, lengthBytes, numbers]: PayloadTicket): Payload {
+    const crcs = numbers && new Uint32Array(numbers);
+    if (typeof bytes !== "number") return Payload.of(bytes, crcs);
+    return new Payload(this.#arena.viewAt(bytes, lengthBytes), crcs, this.#arena);
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * All that a process has for moving the bytes of files: buffers in one shared memory, the block
+ * kernel, and data threads.
+ *
+ * The main thread decides, and passes references around. Data threads touch the bytes: they own
+ * connections, and run tasks such as checksums. Without threads the same code runs on the main
+ * thread, as it does on small hosts and in the simulator.
+ * @module
+ */
+import { PAGE_BYTES } from "../common/limits.ts";
+import type { BlockKernel, Flavour } from "../kernels/block_kernel.ts";
+import { JS_BLOCK_KERNEL } from "../kernels/block_kernel_js.ts";
+import { REGION_BYTES, WasmBlockKernel } from "../kernels/block_kernel_wasm.ts";
+import { noMemory } from "../kernels/checked_kernels.ts";
+import { Arena, arenaBytesOf, UNIT_BYTES } from "./arena.ts";
+import { BufferPool } from "./buffer_pool.ts";
+import { DataThread, type ThreadOptions } from "./data_thread.ts";
+import type { Payload } from "./payload.ts";
+import type { SharedMemory, Task } from "./thread_protocol.ts";
+import { PING } from "./thread_protocol.ts";
+
+const WASM_PAGE_BYTES = 65_536;
+/** The kernel's memory is limited to 2 GiB, so that addresses stay positive in JavaScript. */
+const MEMORY_BYTES_MAX = 2 ** 31 - 4 * 1024 * 1024;
+/** Less work than on so many bytes is done faster than it is passed to a thread. */
+const OFFLOADED_BYTES_MIN = 2 * PAGE_BYTES;
+
+export type DataPlaneOptions = {
+  readonly flavour: Flavour;
+  /** The budget of the buffers. Only the part that is used takes memory. */
+  readonly budgetBytes: number;
+  /** How many threads `startThreads` will start. Default: 0. */
+  readonly threadCount?: number;
+  /** See `ArenaLayout`. Default: false. */
+  readonly poisons?: boolean;
+};
+
+export const PAGE_CRCS: Task<[Payload], Uint32Array> = {
+  name: "pageCrcs",
+  run: (kernel, { bytes }) => kernel.pageCrcs(bytes),
+};
+
+export class DataPlane {
+  readonly kernel: BlockKernel;
+  readonly pool: BufferPool;
+  /** Chunks that have arrived damaged, by the host that has sent them. */
+  readonly mismatches = new Map<string, number>();
+  onMismatch: (peer: string) => void = () => {};
+  readonly #shared: SharedMemory;
+  #threads: readonly DataThread[] = [];
+  #turn = 0;
+
+  /** Joins a memory that `open` has made. */
+  constructor(shared: SharedMemory, region: number) {
+    const { memory, layout } = shared;
+    const isWasm = !(memory instanceof SharedArrayBuffer);
+    const arena = new Arena(isWasm ? memory.buffer : memory, layout);
+    if (region === 0) arena.format();
+    this.#shared = shared;
+    this.kernel = isWasm ? new WasmBlockKernel(memory, region) : JS_BLOCK_KERNEL;
+    this.pool = new BufferPool(arena);
+  }
+
+  /** @throws RockpoolError RESOURCE_EXHAUSTED when there is not enough memory */
+  static open(options: DataPlaneOptions): DataPlane {
+    const { flavour, budgetBytes, threadCount = 0, poisons = false } = options;
+    const offsetBytes = (1 + threadCount) * REGION_BYTES;
+    const unitCount = Math.floor(
+      Math.min(budgetBytes, MEMORY_BYTES_MAX - offsetBytes) / UNIT_BYTES,
+    );
+    const memory = allocate(flavour, offsetBytes + arenaBytesOf(unitCount));
+    return new DataPlane({ memory, layout: { offsetBytes, unitCount, poisons } }, 0);
+  }
+
+  async startThreads(options: ThreadOptions): Promise<void> {
+    const length = this.#shared.layout.offsetBytes / REGION_BYTES - 1;
+    const start = (_: unknown, at: number) =>
+      DataThread.start({ ...this.#shared, region: 1 + at }, this.pool, options);
+    this.#threads = await Promise.all(Array.from({ length }, start));
+  }
+
+  get threads(): readonly DataThread[] {
+    return this.#threads;
+  }
+
+  /** Resolves when the threads have run all tasks that were posted so far. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.run(PING)));
+  }
+
+  /** The threads in turn; null when there are none. */
+  nextThread(): DataThread | null {
+    const { length } = this.#threads;
+    return length === 0 ? null : (this.#threads[this.#turn++ % length] ?? null);
+  }
+
+  /** A thread for work on these bytes; null when the caller had better do it. */
+  threadFor({ isShared, length }: Pick<Payload, "isShared" | "length">): DataThread | null {
+    return isShared && length >= OFFLOADED_BYTES_MIN ? this.nextThread() : null;
+  }
+
+  /** Runs a task on a data thread, if there is one and the task's bytes are worth it. */
+  async run<Values extends readonly unknown[], Result>(
+    subject: Payload,
+    task: Task<Values, Result>,
+    ...values: Values
+  ): Promise<Result> {
+    const thread = this.threadFor(subject);
+    return thread === null ? task.run(this.kernel, ...values) : thread.run(task, ...values);
+  }
+
+  /** The checksums of a payload. They are computed once, where its bytes enter Rockpool. */
+  async crcsOf(payload: Payload): Promise<Uint32Array> {
+    payload.crcs ??= await this.run(payload, PAGE_CRCS, payload);
+    return payload.crcs;
+  }
+
+  /** @param peer "host:port" */
+  noteMismatch(peer: string): void {
+    const host = peer.slice(0, peer.lastIndexOf(":"));
+    this.mismatches.set(host, (this.mismatches.get(host) ?? 0) + 1);
+    this.onMismatch(peer);
+  }
+}
+
+function allocate(flavour: Flavour, lengthBytes: number): SharedMemory["memory"] {
+  const pages = Math.ceil(lengthBytes / WASM_PAGE_BYTES);
+  try {
+    if (flavour === "js") return new SharedArrayBuffer(lengthBytes);
+    return new WebAssembly.Memory({ initial: pages, maximum: pages, shared: true });
+  } catch (cause) {
+    throw noMemory(lengthBytes, cause);
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * The data thread's side of a ThreadSocket.
+ * @module
+ */
+import type { OnReadOpts, Socket } from "node:net";
+import { codeOf } from "../common/errors.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
+import type { Endpoint } from "./link.ts";
+import { lengthOfAll, Payload } from "./payload.ts";
+import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
+
+/** The socket is not read while so much waits for the main thread. */
+const WAITING_BYTES_MAX = 512 * 1024;
+/** Shorter writes are reported once they add up to this. */
+const REPORTED_BYTES = 512 * 1024;
+const KEEPALIVE_MS = 60_000;
+const SCRATCH = Buffer.allocUnsafeSlow(64 * 1024);
+
+export class SocketRelay {
+  readonly #main: Endpoint<SocketEvents, SocketCommands>;
+  readonly #socket: Socket;
+  /** Received bytes that the main thread has not asked for yet. */
+  #waiting: Buffer[] = [];
+  #wantsData = false;
+  #target: Payload | null = null;
+  #filledBytes = 0;
+  #unreportedBytes = 0;
+
+  /** @param open a socket that is being made should take the option, and then reads in place */
+  constructor(main: Endpoint<SocketEvents, SocketCommands>, open: (onread: OnReadOpts) => Socket) {
+    const socket = open({
+      buffer: () => this.#target?.bytes.subarray(this.#filledBytes) ?? SCRATCH,
+      callback: (count, into) => {
+        if (into === SCRATCH) this.#receive(Buffer.from(SCRATCH.subarray(0, count)));
+        else this.#noteFilled(count);
+        return true;
+      },
+    });
+    this.#socket = Object.assign(socket, { allowHalfOpen: true });
+    socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+    socket.on("connect", () => main.send("connected"));
+    socket.on("data", (bytes: Buffer) => this.#receive(bytes));
+    socket.on("timeout", () => main.send("timeout"));
+    socket.on("end", () => this.#flush().send("ended"));
+    socket.on("error", (error) => this.#flush().send("failed", error.message, codeOf(error)));
+    this.#main = main.listen({
+      read: (target) => this.#read(target),
+      write: (pieces) => this.#write(pieces),
+      end: () => socket.end(() => main.send("finished")),
+      setTimeout: (timeoutMs) => socket.setTimeout(timeoutMs),
+      destroy: () => {
+        socket.destroy();
+        this.#flush().close();
+      },
+    });
+    socket.resume();
+  }
+
+  #read(target: Payload | null): void {
+    if (this.#socket.readableEnded || this.#socket.destroyed) return;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#target = target?.slice() ?? null;
+    this.#wantsData = target === null;
+    this.#socket.resume();
+    if (waiting.length > 0) this.#receive(Buffer.concat(waiting));
+  }
+
+  #receive(bytes: Buffer): void {
+    if (this.#target !== null) {
+      const part = bytes.subarray(0, this.#target.length - this.#filledBytes);
+      copyBytes(part, this.#target.bytes, this.#filledBytes);
+      this.#noteFilled(part.length);
+      if (part.length < bytes.length) this.#receive(bytes.subarray(part.length));
+    } else if (this.#wantsData) {
+      this.#wantsData = false;
+      this.#main.send("data", bytes);
+    } else if (this.#waiting.push(bytes) && lengthOfAll(this.#waiting) >= WAITING_BYTES_MAX)
+      this.#socket.pause();
+  }
+
+  #noteFilled(count: number): void {
+    this.#filledBytes += count;
+    if (this.#filledBytes === this.#target?.length) this.#reportFilled();
+  }
+
+  #reportFilled(): void {
+    if (this.#filledBytes > 0) this.#main.send("filled", this.#filledBytes);
+    this.#target?.release();
+    this.#target = null;
+    this.#filledBytes = 0;
+  }
+
+  /** Nothing more will be received, so the main thread gets all that has been. */
+  #flush(): Endpoint<SocketEvents, SocketCommands> {
+    this.#reportFilled();
+    if (this.#waiting.length > 0) this.#main.send("data", Buffer.concat(this.#waiting.splice(0)));
+    return this.#main;
+  }
+
+  #write(pieces: readonly (Uint8Array | Payload)[]): void {
+    this.#socket.cork();
+    for (const piece of pieces) {
+      const kept = piece instanceof Payload ? piece.slice() : Payload.of(piece);
+      this.#socket.write(kept.bytes, () => {
+        kept.release();
+        this.#noteWritten(kept.length);
+      });
+    }
+    this.#socket.uncork();
+  }
+
+  #noteWritten(lengthBytes: number): void {
+    this.#unreportedBytes += lengthBytes;
+    if (this.#unreportedBytes < REPORTED_BYTES) return;
+    this.#main.send("written", this.#unreportedBytes);
+    this.#unreportedBytes = 0;
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * A connection that lies on a data thread, as a socket for Node's HTTP client and server. The
+ * thread does the system calls and TLS. Bytes of the buffer pool pass by reference, and others as
+ * copies. socket_relay.ts is the other side.
+ * @module
+ */
+import type { OnReadOpts } from "node:net";
+import { Duplex } from "node:stream";
+import { CHUNK_BYTES } from "../common/limits.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
+import { dataPlane } from "./current_plane.ts";
+import type { Endpoint } from "./link.ts";
+import { lengthOfAll, Payload, releaseAll } from "./payload.ts";
+
+/** A writer waits while so much has yet to be sent. */
+const UNSENT_BYTES_MAX = 2 * CHUNK_BYTES;
+
+export type SocketCommands = {
+  /** Asks for one answer: `filled` if there is a target, else `data`. */
+  read(target: Payload | null): void;
+  write(pieces: readonly (Uint8Array | Payload)[]): void;
+  end(): void;
+  destroy(): void;
+  setTimeout(timeoutMs: number): void;
+};
+
+export type SocketEvents = {
+  connected(): void;
+  data(bytes: Buffer): void;
+  /** The target is full, or the connection has ended. */
+  filled(lengthBytes: number): void;
+  written(lengthBytes: number): void;
+  finished(): void;
+  ended(): void;
+  timeout(): void;
+  failed(message: string, code: string): void;
+};
+
+export type ThreadSocketOptions = {
+  /** Left out: the connection is being made. */
+  readonly remoteAddress?: string | undefined;
+  /** As for a socket of Node. A buffer of the pool is filled whole, by the thread. */
+  readonly onread?: OnReadOpts | undefined;
+};
+
+export class ThreadSocket extends Duplex {
+  connecting: boolean;
+  readonly remoteAddress: string | undefined;
+  bytesRead = 0;
+  bytesWritten = 0;
+  timeout = 0;
+  readonly #thread: Endpoint<SocketCommands, SocketEvents>;
+  readonly #onread: OnReadOpts | undefined;
+  /** Where `onread` wants the next bytes. */
+  #target: Uint8Array = Buffer.alloc(0);
+  #isReading = false;
+  #unsentBytes = 0;
+  #onWritable: (() => void) | null = null;
+  #onFinished: (() => void) | null = null;
+
+  constructor(thread: Endpoint<SocketCommands, SocketEvents>, options: ThreadSocketOptions) {
+    const isAccepted = options.remoteAddress !== undefined;
+    super({ allowHalfOpen: isAccepted });
+    this.connecting = !isAccepted;
+    this.remoteAddress = options.remoteAddress;
+    this.#onread = options.onread;
+    this.#thread = thread.listen({
+      connected: () => {
+        this.connecting = false;
+        this.emit("connect");
+      },
+      data: (bytes) => this.#receive(bytes),
+      filled: (lengthBytes) => this.#receive(lengthBytes),
+      written: (lengthBytes) => this.#noteSent(lengthBytes),
+      finished: () => this.#onFinished?.(),
+      ended: () => this.push(null),
+      timeout: () => this.emit("timeout"),
+      failed: (message, code) => this.destroy(Object.assign(new Error(message), { code })),
+    });
+    if (options.onread === undefined) return;
+    this.#nextTarget(options.onread);
+    this.resume();
+  }
+
+  override _read(): void {
+    if (this.#isReading || this.destroyed) return;
+    this.#isReading = true;
+    using target = dataPlane().pool.share(this.#target);
+    this.#thread.send("read", target);
+  }
+
+  /** @param got bytes, or the number of those that the thread has put into the target */
+  #receive(got: Buffer | number): void {
+    const onread = this.#onread;
+    this.#isReading = false;
+    this.bytesRead += typeof got === "number" ? got : got.length;
+    if (onread === undefined) this.push(got);
+    else if (typeof got === "number") this.#deliver(onread, got);
+    else
+      for (let at = 0; at < got.length && !this.destroyed; ) {
+        const part = got.subarray(at, at + this.#target.length);
+        copyBytes(part, Payload.of(this.#target).bytes);
+        at += part.length;
+        this.#deliver(onread, part.length);
+      }
+    if (onread !== undefined) this._read();
+  }
+
+  #deliver(onread: OnReadOpts, lengthBytes: number): void {
+    onread.callback(lengthBytes, this.#target);
+    this.#nextTarget(onread);
+  }
+
+  #nextTarget({ buffer }: OnReadOpts): void {
+    this.#target = typeof buffer === "function" ? buffer() : buffer;
+  }
+
+  override _writev(chunks: { readonly chunk: Buffer }[], done: () => void): void {
+    const { pool } = dataPlane();
+    const pieces = chunks.map(({ chunk }) => pool.share(chunk) ?? chunk);
+    this.#thread.send("write", pieces);
+    releaseAll(pieces.filter((piece) => piece instanceof Payload));
+    this.bytesWritten += lengthOfAll(pieces);
+    this.#onWritable = done;
+    this.#noteSent(-lengthOfAll(pieces));
+  }
+
+  #noteSent(lengthBytes: number): void {
+    this.#unsentBytes -= lengthBytes;
+    const done = this.#onWritable;
+    if (done === null || this.#unsentBytes > UNSENT_BYTES_MAX) return;
+    this.#onWritable = null;
+    done();
+  }
+
+  override _final(done: () => void): void {
+    this.#onFinished = done;
+    this.#thread.send("end");
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#thread.send("destroy");
+    this.#thread.close();
+    this.#noteSent(Infinity);
+    done(error);
+  }
+
+  destroySoon(): void {
+    this.end(() => this.destroy());
+  }
+
+  setTimeout(timeoutMs: number, onTimeout?: () => void): this {
+    if (timeoutMs !== this.timeout) this.#thread.send("setTimeout", timeoutMs);
+    this.timeout = timeoutMs;
+    if (onTimeout !== undefined) this[timeoutMs === 0 ? "off" : "once"]("timeout", onTimeout);
+    return this;
+  }
+
+  // The thread sets these options itself, and never keeps its process alive.
+  readonly setNoDelay = (): this => this;
+  readonly setKeepAlive = (): this => this;
+  readonly ref = (): this => this;
+  readonly unref = (): this => this;
+}

@@ -1,0 +1,58 @@
+/**
+ * Connections to under stores that lie on data threads, which do their TLS.
+ * @module
+ */
+import { connect, type OnReadOpts, type Socket } from "node:net";
+import {
+  connect as connectTls,
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+} from "node:tls";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import { SocketRelay } from "../data_plane/socket_relay.ts";
+import type { Service } from "../data_plane/thread_protocol.ts";
+import type { SocketCommands, SocketEvents } from "../data_plane/thread_socket.ts";
+import { ThreadSocket } from "../data_plane/thread_socket.ts";
+import { dialSocket } from "../world/dialer.ts";
+
+export type StoreAddress = {
+  readonly host: string;
+  readonly port: number;
+  readonly timeoutMs: number;
+  /** Null for a plain connection. */
+  readonly tls: { readonly servername: string; readonly extraCas: readonly string[] } | null;
+};
+
+const contexts = new Map<string, SecureContext>();
+
+/** Trusts these CAs besides Node's own. Parsing them all takes long, so the result is kept. */
+export function trusting(extraCas: readonly string[]): { readonly secureContext?: SecureContext } {
+  if (extraCas.length === 0) return {};
+  const key = extraCas.join();
+  const secureContext =
+    contexts.get(key) ?? createSecureContext({ ca: [...rootCertificates, ...extraCas] });
+  contexts.set(key, secureContext);
+  return { secureContext };
+}
+
+/** Null in a process without data threads. */
+export function connectOnThread(address: StoreAddress, onread?: OnReadOpts): Socket | null {
+  const thread = dataPlane().nextThread();
+  if (thread === null) return null;
+  const socket = new ThreadSocket(thread.open(STORE_CONNECTION, address), { onread });
+  return socket as unknown as Socket; // it has all that Node's HTTP client uses
+}
+
+export const STORE_CONNECTION: Service<StoreAddress, SocketCommands, SocketEvents> = {
+  name: "storeConnection",
+  start(main, { tls, ...target }) {
+    new SocketRelay(main, (onread) =>
+      dialSocket(target, (dialed) => {
+        const options = { ...dialed, onread };
+        if (tls === null) return connect(options);
+        return connectTls({ ...options, servername: tls.servername, ...trusting(tls.extraCas) });
+      }),
+    );
+  },
+};

@@ -1,0 +1,31 @@
+/**
+ * The CPU limit of this process's container. Node 20 counts all cores of the host.
+ * @module
+ */
+import { readFileSync } from "node:fs";
+import { posix } from "node:path";
+
+const ROOT = "/sys/fs/cgroup";
+
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return ""; // no such controller, or no Linux
+  }
+}
+
+/** The cores that the quotas of its control groups allow; Infinity without one. */
+export function cpuQuota(read = textOf): number {
+  const quotas = [
+    `${read(`${ROOT}/cpu/cpu.cfs_quota_us`)} ${read(`${ROOT}/cpu/cpu.cfs_period_us`)}`,
+  ];
+  let group = /^0::(\/.*)$/m.exec(read("/proc/self/cgroup"))?.[1] ?? "/";
+  for (; group !== "/"; group = posix.dirname(group)) quotas.push(read(`${ROOT}${group}/cpu.max`));
+  quotas.push(read(`${ROOT}/cpu.max`));
+  const cores = quotas.map((text) => {
+    const [quota = 0, period = 0] = text.trim().split(/\s+/).map(Number);
+    return quota > 0 && period > 0 ? quota / period : Infinity;
+  });
+  return Math.min(...cores);
+}
