@@ -4,27 +4,16 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { closeSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { abort, detach, mount, mountAt } from "../../src/fuse/kernel/mount_point.ts";
+import { hang } from "./hanging_folder.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
 /** More than each process has threads for files. */
 const CALLS = 80;
-
-/** Makes a folder hang until the returned function is called: nobody answers the kernel. */
-async function hang(folder: string): Promise<() => Promise<void>> {
-  const device = await mount({ folder, source: "hanging", isReadOnly: false });
-  return async () => {
-    const entry = mountAt(folder);
-    if (entry !== null) await abort(entry);
-    await detach(folder);
-    closeSync(device);
-  };
-}
 
 describe("a store that hangs", { skip: reasonNotToMount() }, () => {
   let cluster: LocalCluster;

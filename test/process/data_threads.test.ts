@@ -1,0 +1,151 @@
+/**
+ * A worker with data threads, in this process, and threads that fail.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { before, describe, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { blockIdOf } from "../../src/common/ids.ts";
+import { CHUNK_BYTES } from "../../src/common/limits.ts";
+import { useDataPlane } from "../../src/data_plane/current_plane.ts";
+import { DataPlane } from "../../src/data_plane/data_plane.ts";
+import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
+import { WorkerControl } from "../../src/proto/gen/rockpool_internal.ts";
+import { type Credentials, openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
+import { TestCertificates } from "../../src/tls/certificate_fixture.ts";
+import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
+import { type Fixture, until, withWorker } from "../../src/worker/worker_fixture.ts";
+
+const SCRIPT = pathToFileURL("dist/data_thread.js");
+const USER = { kind: "simple", user: "tester" } as const;
+const content = randomBytes(9 * CHUNK_BYTES + 17);
+const blockId = blockIdOf(1n, 0);
+const whole = { blockId, length: content.length };
+
+const store = ({ channel }: Fixture) => writeBlock(channel, { id: blockId }, content);
+const countersOf = ({ worker }: Fixture) => worker.status().counters;
+const openPlane = (threadCount: number) =>
+  DataPlane.open({ flavour: "wasm", budgetBytes: 64 * CHUNK_BYTES, threadCount, poisons: true });
+
+function connected<T>(
+  { port }: Fixture,
+  auth: Credentials,
+  work: (channel: RpcChannel) => Promise<T>,
+) {
+  const channel = openChannel({ host: "127.0.0.1", port, auth, connectTimeoutMs: 60_000 });
+  return work(channel).finally(() => channel.close());
+}
+
+describe("a worker with data threads", () => {
+  before(async () => {
+    const plane = openPlane(2);
+    useDataPlane(() => plane);
+    await plane.startThreads({ script: SCRIPT, onFailure: assert.fail });
+  });
+
+  test("sends no byte of a block from its main thread", () =>
+    withWorker(async (fixture) => {
+      await store(fixture);
+      const written = () =>
+        Number(/wchar: (\d+)/.exec(readFileSync("/proc/thread-self/io", "utf8"))?.[1]);
+      const earlier = written();
+      for (let client = 0; client < 4; client++)
+        assert.ok(content.equals(await connected(fixture, USER, (one) => readBlock(one, whole))));
+      assert.ok(written() - earlier < CHUNK_BYTES);
+      await until(() => countersOf(fixture).readsActive === 0);
+      assert.equal(countersOf(fixture).bytesReadLocal, 4 * content.length);
+    }));
+
+  test("serves ranges, and refuses what it refuses without threads", () =>
+    withWorker(async (fixture) => {
+      const { channel } = fixture;
+      await store(fixture);
+      for (const [offset, length] of [
+        [0, 9],
+        [65_535, 200_000],
+        [content.length - 3, 9],
+        [content.length, 1],
+      ] as const) {
+        const bytes = await readBlock(channel, { blockId, offset, length, chunkSize: 1000 });
+        assert.ok(bytes.equals(content.subarray(offset, offset + length)));
+      }
+      await assert.rejects(readBlock(channel, { blockId, length: 0 }), {
+        status: "INVALID_ARGUMENT",
+      });
+      await assert.rejects(
+        connected(fixture, { kind: "none" }, (one) => readBlock(one, whole)),
+        { status: "UNAUTHENTICATED" },
+      );
+      await channel.unary(BlockWorker.methods.RemoveBlock, { blockId });
+      await assert.rejects(readBlock(channel, whole), { status: "NOT_FOUND" });
+    }));
+
+  test("goes on from the under store after a damaged page, or reports the loss", () =>
+    withWorker(async (fixture) => {
+      const storeDamaged = async () => {
+        await store(fixture);
+        const damaged = Buffer.from(content).fill(0, 3 * CHUNK_BYTES, 3 * CHUNK_BYTES + 64);
+        writeFileSync(join(fixture.blocksFolder, `${blockId}`), damaged);
+      };
+      await storeDamaged();
+      await assert.rejects(readBlock(fixture.channel, whole), { status: "DATA_LOSS" });
+      assert.equal(countersOf(fixture).blocksQuarantined, 1);
+
+      await storeDamaged();
+      const ufsPath = join(fixture.ufsFolder, "file");
+      mkdirSync(fixture.ufsFolder, { recursive: true });
+      writeFileSync(ufsPath, content);
+      const openUfsBlockOptions = { ufsPath, mountId: 1n, blockSize: content.length };
+      assert.ok(
+        content.equals(await readBlock(fixture.channel, { openUfsBlockOptions, ...whole })),
+      );
+    }));
+
+  test("releases a block and its buffers when its client cancels", () =>
+    withWorker(async (fixture) => {
+      await store(fixture);
+      const call = await fixture.channel.bidi(BlockWorker.methods.ReadBlock);
+      call.send(whole);
+      await call.responses.next();
+      call.cancel();
+      await until(() => countersOf(fixture).readsActive === 0 && fixture.heldBytes() === 0);
+    }));
+
+  test("tells members, other clients with TLS and plain ones apart", async (t) => {
+    const certificates = await TestCertificates.make();
+    t.after(() => certificates.remove());
+    const tls = { folder: certificates.folder(await certificates.issue()), isPlainServed: false };
+    const control = (channel: RpcChannel) =>
+      channel.unary(WorkerControl.methods.SetStanding, { isDecommissioned: false, isKept: false });
+    const work = async (fixture: Fixture) => {
+      await store(fixture);
+      await control(fixture.channel);
+      await connected(fixture, { tls: certificates.folder(null), ...USER }, async (channel) => {
+        assert.ok(content.equals(await readBlock(channel, whole)));
+        await assert.rejects(control(channel), { status: "PERMISSION_DENIED" });
+      });
+      const plain = connected(fixture, USER, (one) => readBlock(one, whole));
+      await assert.rejects(plain, /encrypted connections only/);
+    };
+    await withWorker(work, { tls });
+  });
+});
+
+for (const [fault, message] of [
+  ["throw new Error('a bug')", /thread 1 has failed: a bug/],
+  ["process.exit()", /thread 1 has ended/],
+  ["for (;;);", /thread 1 has hung/],
+] as const)
+  test(`the process is told to end after this in a data thread: ${fault}`, async () => {
+    const source = `import { parentPort } from "node:worker_threads"; import "${SCRIPT}";
+      parentPort.prependListener("message", (calls) => { if (calls.flat().includes("fault")) { ${fault} } });`;
+    const script = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+    const [plane, failures] = [openPlane(1), [] as Error[]];
+    await plane.startThreads({ script, checkMs: 100, onFailure: (error) => failures.push(error) });
+    plane.nextThread()?.post({ name: "fault", run: () => null });
+    await until(() => failures.length > 0);
+    assert.match(failures[0]?.message ?? "", message);
+  });

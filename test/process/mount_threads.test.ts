@@ -1,0 +1,99 @@
+/**
+ * Large reads through a mount: its data threads, the kernel's queue, and the option `stream`.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { before, describe, test } from "node:test";
+import { promisify } from "node:util";
+import { hang } from "./hanging_folder.ts";
+import { useMount } from "./mounted_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+const MiB = 1024 * 1024;
+const STALLED = 500;
+const CONTENT = randomBytes(72 * MiB + 5);
+const DIGEST = createHash("sha256").update(CONTENT).digest("hex");
+
+/** Opens a file, and reads it at many places at once when its input ends. */
+const READERS = `import os, sys, threading
+file = os.open(sys.argv[1], os.O_RDONLY); print(flush=True); sys.stdin.read()
+for at in range(1, ${STALLED + 1}): threading.Thread(target=os.pread, args=(file, 1, at << 24)).start()`;
+const MAPPER = `import hashlib, mmap, sys
+file = open(sys.argv[1], "rb")
+print(hashlib.sha256(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)).hexdigest(), end="")`;
+
+const ofThreads = (pid: number, name: string) =>
+  readdirSync(`/proc/${pid}/task`).map((id) =>
+    readFileSync(`/proc/${pid}/task/${id}/${name}`, "utf8"),
+  );
+
+describe("a mount with data threads", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-Drockpool.data.threads=3", "-Dalluxio.locality.node=elsewhere"]);
+  const { at } = mounted;
+  const read = async () => assert.ok(CONTENT.equals(await readFile(at("/large"))));
+  const map = async () =>
+    assert.equal(
+      (await promisify(execFile)("python3", ["-c", MAPPER, at("/large")])).stdout,
+      DIGEST,
+    );
+
+  /** The shares of the file that each thread has given to the kernel. The main thread is first. */
+  async function sharesDuring(work: () => Promise<void>): Promise<number[]> {
+    const pid = await mounted.pid(0);
+    const written = () =>
+      ofThreads(pid, "io").map((text) => Number(/wchar: (\d+)/.exec(text)?.[1]));
+    const earlier = written();
+    await work();
+    return written().map((bytes, thread) => (bytes - (earlier[thread] ?? 0)) / CONTENT.length);
+  }
+
+  before(() => writeFile(at("/large"), CONTENT));
+
+  for (const [name, work] of Object.entries({ read, map }))
+    test(`all threads serve one ${name} of one file, and the main thread moves none of it`, async () => {
+      await mounted.mountAgain(0);
+      const [main = 1, ...others] = await sharesDuring(work);
+      assert.ok(main < 0.1, `${main}`);
+      assert.equal(others.filter((share) => share > 0.1).length, 3, `${others}`);
+    });
+
+  test(`a cached file is read while ${STALLED} reads wait for their store`, async (t) => {
+    const { cluster, files } = mounted;
+    const folder = join(cluster.dir, "slow");
+    mkdirSync(folder);
+    writeFileSync(join(folder, "file"), "");
+    truncateSync(join(folder, "file"), (STALLED + 1) * 16 * MiB);
+    await files.mount("/slow", folder);
+    await mounted.mountAgain(0);
+    const readers = spawn("python3", ["-c", READERS, at("/slow/file")]);
+    await once(readers.stdout, "data");
+    t.after(await hang(folder));
+    t.after(() => readers.kill("SIGKILL"));
+    readers.stdin.end();
+    const waitingCount = () =>
+      ofThreads(readers.pid ?? 0, "stat").filter((text) => /\) D /.test(text)).length;
+    await cluster.until("all reads wait", () => waitingCount() === STALLED);
+    await read();
+    assert.equal(waitingCount(), STALLED);
+    readers.kill("SIGKILL");
+    await once(readers, "exit");
+  });
+
+  test("with the option stream, a large file bypasses the page cache, and can be mapped", async () => {
+    await mounted.unmount(0, "--lazy");
+    await mounted.mount(0, "-o", "stream");
+    await read();
+    const shares = await sharesDuring(read);
+    assert.ok(
+      shares.reduce((sum, share) => sum + share) >= 1,
+      "the kernel asks for all of it again",
+    );
+    await map();
+  });
+});
