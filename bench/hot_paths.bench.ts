@@ -4,7 +4,7 @@
  * Needs JDK 17, Maven and FUSE.
  *
  * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=5] [--size=1]
- * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount] [--releases=46ce0a8]
+ * [--beside=alluxio,release,js,threads] [--only=metadata,io,client,s3,mount] [--releases=46ce0a8]
  * [--result=hot_paths]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
  * `--only=s3-1` selects the rows with one writer.
@@ -67,8 +67,8 @@ function builds(): Build[] {
       all.push({ ...ours, name, folder: resolve(buildRelease(name), "../..") });
   if (beside.includes("js"))
     all.push({ ...ours, name: "`js` core", definitions: ["rockpool.core=js"] });
-  if (beside.includes("readers"))
-    all.push({ ...ours, name: "2 readers", definitions: ["rockpool.worker.reader.processes=2"] });
+  if (beside.includes("threads"))
+    all.push({ ...ours, name: "2 data threads", definitions: ["rockpool.data.threads=2"] });
   const node = textFlag("node", "");
   if (node !== "") {
     const version = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" });
