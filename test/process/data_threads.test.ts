@@ -140,9 +140,10 @@ for (const [fault, message] of [
   ["for (;;);", /thread 1 has hung/],
 ] as const)
   test(`the process is told to end after this in a data thread: ${fault}`, async () => {
-    const source = `import { parentPort } from "node:worker_threads"; import "${SCRIPT}";
-      parentPort.prependListener("message", (calls) => { if (calls.flat().includes("fault")) { ${fault} } });`;
-    const script = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+    const urlOf = (source: string) => `data:text/javascript,${encodeURIComponent(source)}`;
+    const faulty = urlOf(`import { parentPort } from "node:worker_threads";
+      parentPort.on("message", (calls) => { if (calls.flat().includes("fault")) { ${fault} } });`);
+    const script = new URL(urlOf(`import "${faulty}"; import "${SCRIPT}";`));
     const [plane, failures] = [openPlane(1), [] as Error[]];
     await plane.startThreads({ script, checkMs: 100, onFailure: (error) => failures.push(error) });
     plane.nextThread()?.post({ name: "fault", run: () => null });
