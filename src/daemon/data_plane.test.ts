@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cpuQuota } from "../world/cpu_quota.ts";
-import { defaultThreadCount } from "./data_plane.ts";
+import { defaultThreadCount, saturatedThreads } from "./data_plane.ts";
 
 test("small hosts and containers get no data threads", () => {
   const counts = [2, 3, 4, 9, 192].map((cores) =>
@@ -26,4 +26,9 @@ test("the lowest CPU quota of a process's control groups counts", () => {
   );
   const nested = { "/a/b/cpu.max": "max 100000\n", "/a/cpu.max": "400000 100000\n" };
   assert.equal(quotaOf({ "/proc/self/cgroup": "0::/a/b\n", ...nested }), 4);
+});
+
+test("a thread is saturated when it has hardly idled since the last sample", () => {
+  const sample = (main: number, data1: number) => new Map(Object.entries({ main, data1 }));
+  assert.deepEqual(saturatedThreads(sample(100, 1), sample(102, 5.9)), ["data1"]);
 });

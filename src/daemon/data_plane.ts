@@ -21,6 +21,9 @@ const BUFFERS_PER_THREAD_BYTES = 64 * MiB;
 /** For a worker's chunks in transit and its uploads, beside its fetches. */
 const WORKER_BUFFERS_BYTES = 512 * MiB;
 
+/** A thread is saturated when it has worked for this share of an interval. */
+const SATURATED = { share: 0.9, intervalMs: 5000 };
+
 export type Host = { readonly cores: number; readonly memoryBytes: number };
 
 /** One thread for every two cores. A single one would only add hops, so small hosts get none. */
@@ -64,9 +67,34 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
     onFailure: (error) => fatal(EXIT.invariant, "dataThreadFailed", { error }),
   });
   serveMetrics(plane, telemetry.metrics);
+  let earlier = busySecondsOf(plane);
+  setInterval(() => {
+    const now = busySecondsOf(plane);
+    plane.saturatedThreads = saturatedThreads(earlier, now);
+    earlier = now;
+  }, SATURATED.intervalMs).unref();
 }
 
-function serveMetrics({ mismatches, pool, threads }: DataPlane, metrics: Metrics): void {
+/** By the name of each thread. */
+type BusySeconds = ReadonlyMap<string, number>;
+
+function busySecondsOf({ threads }: DataPlane): BusySeconds {
+  return new Map([
+    ["main", performance.eventLoopUtilization().active / 1000],
+    ...threads.map((one, at) => [`data${at + 1}`, one.utilization.active / 1000] as const),
+  ]);
+}
+
+/** @param now an interval after `earlier` */
+export function saturatedThreads(earlier: BusySeconds, now: BusySeconds): string[] {
+  const secondsMin = (SATURATED.share * SATURATED.intervalMs) / 1000;
+  return [...now]
+    .filter(([name, seconds]) => seconds - (earlier.get(name) ?? 0) >= secondsMin)
+    .map(([name]) => name);
+}
+
+function serveMetrics(plane: DataPlane, metrics: Metrics): void {
+  const { mismatches, pool } = plane;
   metrics.serveFamily({
     name: "Rockpool.ChecksumMismatches",
     help: "Chunks that were damaged in transit, by the host that has sent them",
@@ -85,9 +113,6 @@ function serveMetrics({ mismatches, pool, threads }: DataPlane, metrics: Metrics
     help: "Time for which the main thread and each data thread have worked",
     kind: "counter",
     label: "thread",
-    read: () => [
-      ["main", performance.eventLoopUtilization().active / 1000],
-      ...threads.map((one, at) => [`data${at + 1}`, one.utilization.active / 1000] as const),
-    ],
+    read: () => [...busySecondsOf(plane)],
   });
 }

@@ -45,6 +45,8 @@ export class DataPlane {
   readonly pool: BufferPool;
   /** Chunks that have arrived damaged, by the host that has sent them. */
   readonly mismatches = new Map<string, number>();
+  /** The names of those that limit the process. A daemon keeps this up to date. */
+  saturatedThreads: readonly string[] = [];
   onMismatch: (peer: string) => void = () => {};
   readonly #shared: SharedMemory;
   #threads: readonly DataThread[] = [];

@@ -93,6 +93,8 @@ export type ActivityReport = {
   readonly workers: readonly UsageRow[];
   /** By mount point. */
   readonly stores: readonly { readonly path: string; readonly requests: number }[];
+  /** Threads that hardly idle at present. Left out by masters before 0.6.0. */
+  readonly saturated?: readonly { readonly worker: string; readonly threads: readonly string[] }[];
 };
 
 export const TABLES = [

@@ -444,6 +444,7 @@ async function open(
     stalledReads: stalledReads.places(),
     openReadCount: counters.readsActive,
     linkBytesPerSecond: link.bytesPerSecond(),
+    saturatedThreads: dataPlane().saturatedThreads,
   });
   const placementId = new PlacementId(foldersOf(options));
   sync = syncWith(

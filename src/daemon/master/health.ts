@@ -131,7 +131,8 @@ export class MasterHealth {
         requests: this.activity.requestsWithin(ufsUri, tables.durationMs),
       }))
       .filter(({ path, requests }) => requests > 0 && viewer.maySee(path));
-    return { atMs: this.#world.clock.wallMs(), ...tables, stores };
+    const saturated = this.#parts.workerHealth.saturated();
+    return { atMs: this.#world.clock.wallMs(), ...tables, stores, saturated };
   }
 
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */

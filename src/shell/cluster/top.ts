@@ -37,8 +37,14 @@ function cellsOf(row: UsageRow): readonly string[] {
   ];
 }
 
-function linesOf(report: ActivityReport): readonly string[] {
-  const { durationMs, onlyUser, stores } = report;
+function remedyOf(threads: readonly string[]): string {
+  return threads.includes("main")
+    ? "Add workers, or set rockpool.data.threads if it has no data threads"
+    : "Raise rockpool.data.threads if it has idle cores";
+}
+
+export function linesOf(report: ActivityReport): readonly string[] {
+  const { durationMs, onlyUser, stores, saturated = [] } = report;
   const whose = onlyUser === null ? "" : `, clients of ${onlyUser} only`;
   const requests = stores.map(({ path, requests }) => `${requests} for ${path}`).join(", ");
   const rows = TABLES.filter(([table]) => report[table].length > 0).flatMap(([table, head]) => [
@@ -49,6 +55,11 @@ function linesOf(report: ActivityReport): readonly string[] {
   return [
     visible(
       `Last ${Math.round(durationMs / 1000)} s${whose}. Store requests: ${requests || "none"}`,
+    ),
+    ...saturated.map(({ worker, threads }) =>
+      visible(
+        `Worker ${worker} is limited by its threads: ${threads.join(", ")}. ${remedyOf(threads)}`,
+      ),
     ),
     ...(rows.length === 0 ? ["No activity"] : aligned(rows)),
   ];

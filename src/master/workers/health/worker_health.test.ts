@@ -53,7 +53,13 @@ function fleetOf(count: number) {
     for (let second = 0; second < seconds; second++) {
       for (const { id, address } of workers) {
         const diskFaults = at(address).canCache ? [] : ["full"];
-        health.noteCondition(id, { ...at(address), diskFaults, stalledReads, openReadCount: 1 });
+        health.noteCondition(id, {
+          ...at(address),
+          diskFaults,
+          stalledReads,
+          openReadCount: 1,
+          saturatedThreads: [],
+        });
       }
       await time.pass(1000);
     }

@@ -124,6 +124,14 @@ export class WorkerHealth {
     });
   }
 
+  /** Workers whose throughput one of their threads limits. */
+  saturated(): { readonly worker: string; readonly threads: readonly string[] }[] {
+    return this.#live().flatMap((worker) => {
+      const threads = this.#checksOf(worker.id).condition?.saturatedThreads ?? [];
+      return threads.length === 0 ? [] : { worker: this.#parts.nameOf(worker), threads };
+    });
+  }
+
   /** Call when a worker has registered: it may have been repaired. */
   reset(id: WorkerId): void {
     if (this.#checks.delete(id) && this.#ejected.has(id)) this.#review();
