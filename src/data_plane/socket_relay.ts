@@ -13,6 +13,7 @@ import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
 const WAITING_BYTES_MAX = 512 * 1024;
 /** Shorter writes are reported once they add up to this. */
 const REPORTED_BYTES = 512 * 1024;
+const DRAIN_TIMEOUT_MS = 10_000;
 const KEEPALIVE_MS = 60_000;
 const SCRATCH = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -48,8 +49,9 @@ export class SocketRelay {
       write: (pieces) => this.#write(pieces),
       end: () => socket.end(() => main.send("finished")),
       setTimeout: (timeoutMs) => socket.setTimeout(timeoutMs),
-      destroy: () => {
-        socket.destroy();
+      destroy: (drains) => {
+        if (!drains || socket.writableLength === 0) socket.destroy();
+        else socket.setTimeout(DRAIN_TIMEOUT_MS, () => socket.destroy()).destroySoon();
         this.#flush().close();
       },
     });

@@ -20,7 +20,8 @@ export type SocketCommands = {
   read(target: Payload | null): void;
   write(pieces: readonly (Uint8Array | Payload)[]): void;
   end(): void;
-  destroy(): void;
+  /** @param drains whether bytes that count as written are still sent, as a kernel would */
+  destroy(drains: boolean): void;
   setTimeout(timeoutMs: number): void;
 };
 
@@ -139,7 +140,7 @@ export class ThreadSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#thread.send("destroy");
+    this.#thread.send("destroy", this.remoteAddress !== undefined);
     this.#thread.close();
     this.#noteSent(Infinity);
     done(error);

@@ -60,7 +60,9 @@ export class ThreadStream implements CallStream {
 
   send(message: Outgoing, onTaken: () => void): void {
     this.#sentBytes += message.length;
-    const isAcknowledged = this.isOpen && this.#sentBytes >= ACKNOWLEDGED_BYTES;
+    // Behind a message that waits, all count against the sender's limit.
+    const mayWait = this.#untaken.length > 0 || this.#sentBytes >= ACKNOWLEDGED_BYTES;
+    const isAcknowledged = this.isOpen && mayWait;
     if (!(message instanceof FramedChunk)) this.#thread.send("send", message, null, isAcknowledged);
     else this.#thread.send("send", message.head, message.data, isAcknowledged);
     if (isAcknowledged) {

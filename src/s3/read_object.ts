@@ -142,18 +142,21 @@ function answerTo(call: S3Call, object: StoredObject): S3Reply & { readonly rang
 }
 
 /** Begins to read, so that a failure becomes an error and not a broken answer. */
-async function begun(bytes: AsyncGenerator<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
-  const first = await bytes.next();
-  return resumed(first, bytes);
+async function begun(bytes: AsyncGenerator<Uint8Array>): Promise<AsyncGenerator<Uint8Array>> {
+  const body = pausedAtFirst(bytes);
+  await body.next();
+  return body;
 }
 
-/** A reader that stops early ends the source, also at its first piece. */
-async function* resumed(first: IteratorResult<Uint8Array>, rest: AsyncGenerator<Uint8Array>) {
+/** Yields nothing once the first piece is there. From then on, its end is that of the source. */
+async function* pausedAtFirst(bytes: AsyncGenerator<Uint8Array>) {
   try {
+    const first = await bytes.next();
+    yield new Uint8Array(0);
     if (first.done !== true) yield first.value;
-    yield* rest;
+    yield* bytes;
   } finally {
-    await rest.return(undefined);
+    await bytes.return(undefined);
   }
 }
 
@@ -190,8 +193,14 @@ async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean):
   const body = isHead ? null : await bodyOf(call, object, range);
   // After the first bytes, with which a worker has got the headers.
   const headers = { ...reply.headers };
-  for (const [name, value] of await storedHeaders(objects.files, object.status, call.headerCache))
-    if (parameter(request, `response-${name}`) === null) headers[name] = value;
+  try {
+    for (const [name, value] of await storedHeaders(objects.files, object.status, call.headerCache))
+      if (parameter(request, `response-${name}`) === null) headers[name] = value;
+    for (const [name, value] of Object.entries(headers)) checkHeaderValue(name, `${value}`);
+  } catch (error) {
+    if (!(body instanceof Uint8Array)) await body?.return(undefined);
+    throw error;
+  }
   return { status: reply.status, headers, ...(body !== null && { body }) };
 }
 

@@ -26,6 +26,7 @@ export class Upload {
   readonly #out: FileOutStream;
   readonly #piece = new Gatherer(CHUNK_BYTES);
   #isRetained = false;
+  #isDiscarded = false;
   #sending: Promise<void> = Promise.resolve();
 
   private constructor(out: FileOutStream, isNamed: boolean) {
@@ -77,6 +78,7 @@ export class Upload {
     using rest = dataPlane().pool.keep(bytes.subarray(this.#piece.add(bytes)));
     for (let at = 0; this.#piece.isFull; at += this.#piece.add(rest.bytes.subarray(at)))
       await this.#sendPiece();
+    if (this.#isDiscarded) this.#piece.take()?.release();
   }
 
   /** Sends the bytes that follow those sent so far. */
@@ -133,6 +135,7 @@ export class Upload {
 
   /** Removes the bytes, unless they are published. */
   async discard(): Promise<void> {
+    this.#isDiscarded = true;
     this.#piece.take()?.release();
     if (this.#out.fate === "writing") await closed(this.#out.destroy());
   }

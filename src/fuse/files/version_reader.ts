@@ -161,11 +161,13 @@ export class VersionReader {
 
   /** The reader must have its share of the budget. */
   #fetchWhole(): Promise<readonly Payload[]> {
-    this.#whole ??= this.#file.payloadsAt(0, this.lengthBytes).catch((error: unknown) => {
-      this.#whole = null;
-      throw error;
+    if (this.#whole !== null) return this.#whole;
+    const whole = this.#file.payloadsAt(0, this.lengthBytes);
+    whole.catch(() => {
+      if (this.#whole === whole) this.#whole = null;
     });
-    return this.#whole;
+    this.#whole = whole;
+    return whole;
   }
 
   /** As `readPayloads`, in memory that stays the caller's. */

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
 import { TestCertificates } from "../../tls/certificate_fixture.ts";
@@ -12,6 +12,7 @@ import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../tls/certificates.ts";
 import { s3Agents } from "./s3_agents.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
 import { s3 } from "./s3_sdk.ts";
+import { UploadBody } from "./upload_body.ts";
 
 const BODY = randomBytes(300_000);
 const CRC = Buffer.from(crc32c(BODY).toString(16).padStart(8, "0"), "hex").toString("base64");
@@ -82,6 +83,12 @@ const CASES: readonly (readonly [string, string, (way: string) => string | null,
     "unsigned+crc signed+crc AccessDenied",
   ],
   [
+    "a signed payload that was damaged is no refusal",
+    "http",
+    () => "400 XAmzContentSHA256Mismatch",
+    "signed+crc XAmzContentSHA256Mismatch",
+  ],
+  [
     "bytes that do not match are not sent again without their checksum",
     "https",
     () => "400 BadDigest",
@@ -92,3 +99,32 @@ const CASES: readonly (readonly [string, string, (way: string) => string | null,
 for (const [name, scheme, refusalOf, expected] of CASES)
   test(`an upload: ${name}`, async (t) =>
     assert.equal(await upload(t, scheme, refusalOf), expected));
+
+test("an upload that is refused before it is read frees its connection", async (t) => {
+  const refusal = "<Error><Code>SlowDown</Code></Error>";
+  const head = `HTTP/1.1 503 No\r\ncontent-length: ${refusal.length}\r\n\r\n`;
+  const server = createTcpServer((socket) => {
+    t.after(() => socket.destroy());
+    socket.on("error", () => {}).once("readable", () => socket.write(head + refusal));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const client = new s3.S3Client({
+    endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    region: "us-east-1",
+    credentials: { accessKeyId: "key", secretAccessKey: "secret" },
+    maxAttempts: 1,
+    expectContinueHeader: false,
+    requestHandler: s3Agents(1),
+  });
+  t.after(() => [client.destroy(), server.close()]);
+  const body = new UploadBody();
+  for (let count = 0; count < 100; count++) body.add(BODY, null);
+  t.after(() => body.release());
+  // There is one connection, so the second request needs that of the first to have ended.
+  for (const Key of ["first", "second"]) {
+    const sent = new BodyIntegrity(true).send(body, (fields, prepared) =>
+      client.send(prepared(new s3.PutObjectCommand({ Bucket: "b", Key, ...fields }))),
+    );
+    await assert.rejects(sent, { name: "SlowDown" });
+  }
+});

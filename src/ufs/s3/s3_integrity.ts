@@ -6,14 +6,14 @@
  * policy that refuses one of the two gets the request again without it, and all later ones, too.
  * @module
  */
-import { Readable } from "node:stream";
+import { Readable, type Writable } from "node:stream";
 import { messageOf } from "../../common/errors.ts";
 import { flatBytesOf, UploadBody } from "./upload_body.ts";
 
 /** For shorter bodies the SDK's hashes cost less than the rest of the request. */
 const BODY_BYTES_MIN = 256 * 1024;
 /** BadDigest is no refusal: the store has got other bytes than their checksum stands for. */
-const REFUSALS = /^(InvalidArgument|InvalidRequest|NotImplemented|XAmzContentSHA256Mismatch)$/;
+const REFUSALS = /^(InvalidArgument|InvalidRequest|NotImplemented)$/;
 
 /** Without `sendsCrc`, the SDK adds the checksum of its own choice. */
 type Way = { readonly isUnsigned: boolean; readonly sendsCrc: boolean };
@@ -24,7 +24,10 @@ type Middleware = <A extends { request: unknown }, R>(
 type Command = {
   readonly middlewareStack: {
     add(middleware: Middleware, place: { readonly step: "build" }): void;
-    add(middleware: Middleware, place: { readonly step: "deserialize" }): void;
+    add(
+      middleware: Middleware,
+      place: { readonly step: "deserialize"; readonly priority: "high" },
+    ): void;
   };
 };
 
@@ -71,7 +74,8 @@ function wayAfter(error: unknown, { isUnsigned, sendsCrc }: Way): Way {
   const isRefusal = REFUSALS.test(name) || status === 501;
   const blamesCrc = !isUnsigned || /checksum|crc/i.test(messageOf(error));
   if (sendsCrc && isRefusal && blamesCrc) return { isUnsigned, sendsCrc: false };
-  if (isUnsigned && (isRefusal || status === 403)) return { isUnsigned: false, sendsCrc };
+  const wantsHash = isRefusal || status === 403 || name === "XAmzContentSHA256Mismatch";
+  if (isUnsigned && wantsHash) return { isUnsigned: false, sendsCrc };
   throw error;
 }
 
@@ -95,7 +99,8 @@ class Attempt {
 
   prepare<C extends Command>(command: C): C {
     command.middlewareStack.add(this.#sign, { step: "build" });
-    if (this.#way.sendsCrc) command.middlewareStack.add(this.#stream, { step: "deserialize" });
+    if (this.#way.sendsCrc)
+      command.middlewareStack.add(this.#stream, { step: "deserialize", priority: "high" });
     return command;
   }
 
@@ -107,12 +112,19 @@ class Attempt {
     return next(args);
   };
 
+  /** Runs around the parsing of the answer. */
   readonly #stream: Middleware = (next) => async (args) => {
     const body = Readable.from(this.#body.pieces.map(({ bytes }) => bytes));
+    const requests: Writable[] = [];
+    const pipe = (request: Writable) =>
+      requests.push(request) && Readable.prototype.pipe.call(body, request);
     try {
-      return await next({ ...args, request: { ...(args.request as Request), body } });
+      const request = { ...(args.request as Request), body: Object.assign(body, { pipe }) };
+      return await next({ ...args, request });
     } finally {
       body.destroy();
+      // After an early answer, its connection would stay busy, and send bytes that are released.
+      for (const request of requests) if (!request.writableFinished) request.destroy();
     }
   };
 }

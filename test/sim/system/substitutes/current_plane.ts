@@ -48,12 +48,6 @@ export function dataPlane(): DataPlane {
   return plane;
 }
 
-/** The bytes of buffers that a process has not released. */
-export function heldBytesOf(process: Process): number {
-  const pool = planes.get(process)?.pool;
-  return pool === undefined ? 0 : pool.capacityBytes - pool.freeBytes;
-}
-
 export function openDataPlane(_options: DataPlaneOptions): DataPlane {
   return dataPlane();
 }
