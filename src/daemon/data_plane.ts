@@ -14,6 +14,8 @@ import { cpuQuota } from "../world/cpu_quota.ts";
 import type { DaemonContext } from "./daemon.ts";
 
 const MiB = 1024 * 1024;
+/** The other daemons move few bytes. */
+const DATA_DAEMONS = ["worker", "proxy", "fuse"];
 const THREADS_MAX = 16;
 /** Each thread needs a heap, and buffers for its connections. */
 const MEMORY_PER_THREAD_BYTES = 512 * MiB;
@@ -41,7 +43,7 @@ function thisHost(): Host {
 }
 
 function threadCountOf(kind: string, configuration: Configuration): number {
-  if (!["worker", "proxy", "fuse"].includes(kind)) return 0;
+  if (!DATA_DAEMONS.includes(kind)) return 0;
   const readerCount = kind === "worker" ? configuration.get(WorkerKeys.readerProcesses) : null;
   return configuration.get(CommonKeys.dataThreads) ?? readerCount ?? defaultThreadCount(thisHost());
 }
@@ -66,6 +68,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
     script: new URL("data_thread.js", scriptFolder),
     onFailure: (error) => fatal(EXIT.invariant, "dataThreadFailed", { error }),
   });
+  if (!DATA_DAEMONS.includes(kind)) return;
   serveMetrics(plane, telemetry.metrics);
   let earlier = busySecondsOf(plane);
   setInterval(() => {

@@ -59,7 +59,9 @@ export class DataPlane {
     const arena = new Arena(isWasm ? memory.buffer : memory, layout);
     if (region === 0) arena.format();
     this.#shared = shared;
-    this.kernel = isWasm ? new WasmBlockKernel(memory, region) : JS_BLOCK_KERNEL;
+    this.kernel = isWasm
+      ? new WasmBlockKernel(memory as WebAssembly.Memory, region)
+      : JS_BLOCK_KERNEL;
     this.pool = new BufferPool(arena);
   }
 

@@ -27,7 +27,7 @@ export type Acceptor = { accept(socket: Socket): void };
 
 export type SharedMemory = {
   /** Of WebAssembly, or that of its twin. */
-  readonly memory: WebAssembly.Memory | SharedArrayBuffer;
+  readonly memory: { readonly buffer: ArrayBufferLike } | SharedArrayBuffer;
   readonly layout: ArenaLayout;
 };
 
