@@ -25,6 +25,7 @@ import { WebSocketServer } from "ws";
 import { FileSystem } from "../src/client/file_system.ts";
 import { MemoryFiles } from "../src/edge/edge_fixture.ts";
 import { EdgeGateway } from "../src/edge/gateway.ts";
+import { MemoryBudget } from "../src/edge/memory_budget.ts";
 import { EDGE_LIMITS } from "../src/edge/ports.ts";
 import { openKernels } from "../src/kernels/load.ts";
 import { nodeWorld } from "../src/world/node_world.ts";
@@ -76,6 +77,7 @@ async function serve(): Promise<void> {
     files,
     leadership: { serves: () => true, term: () => 1, leader: () => null, masters: () => [] },
     limits: EDGE_LIMITS,
+    memory: new MemoryBudget(512 * MIB),
     kernels: openKernels({ flavour: "wasm", arenaBytes: 65_536 }),
     clock: world.clock,
     timers: world.timers,
@@ -219,6 +221,7 @@ async function measureRuntime(
   const memory: Job = {
     ...{ what: "swallow", masters: [`localhost:${places.port}`], token: "", path: "/file" },
     ...{ length: MEMORY_FILE_BYTES, raw: `ws://localhost:${places.port}/plain`, times: PING_COUNT },
+    options: { http: false },
   };
   // Without a token, since the gateway from memory accepts everybody.
   const { token: _, ...rest } = memory;

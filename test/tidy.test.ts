@@ -79,7 +79,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   launch: BASE,
   processes: [...BASE, "client"],
   local: [...BASE, "client", "rpc", "processes"],
-  edge: BASE,
+  edge: [...BASE, "web"],
   web: BASE,
   s3: [...BASE, "client", "web"],
   fuse: [...BASE, "client", "processes"],

@@ -37,12 +37,16 @@ export const EdgeKeys = {
   }),
   edgeConnectionsMax: keySpec(
     "rockpool.edge.connections.max",
-    integer({ min: 1, max: 200 }),
-    "128",
-    { scope: "MASTER", doc: "Edge clients that a master has at a time" },
+    integer({ min: 1, max: 1_000_000 }),
+    "10000",
+    { scope: "MASTER", doc: "WebSockets of edge clients that a master has at a time" },
   ),
-  edgeWriteMax: keySpec("rockpool.edge.write.max", DATASIZE, "16MB", {
+  edgeMemoryMax: keySpec("rockpool.edge.memory.max", DATASIZE, "512MB", {
+    scope: "SERVER",
+    doc: "Memory of a master or worker for the connections and transfers of edge clients; a slow download takes 320 KiB",
+  }),
+  edgeWriteMax: unsetKeySpec("rockpool.edge.write.max", DATASIZE, {
     scope: "MASTER",
-    doc: "Longest file that edge clients may write",
+    doc: "Longest file that edge clients may write; unset: any",
   }),
 } as const;

@@ -7,8 +7,7 @@ import { decodeText } from "../common/decode_text.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { EdgeKeys } from "../conf/edge_keys.ts";
-
-const SECRET_BYTES_MIN = 32;
+import { secretOf } from "../edge/tokens.ts";
 
 /** A file that is read again after each change. */
 export class WatchedFile<T> {
@@ -56,14 +55,6 @@ export function watchedToken(path: string): () => Uint8Array {
 
 /** Reads the secret in a file, without surrounding white space. */
 function watchedSecret(path: string, decode = (bytes: Buffer) => bytes): () => Uint8Array {
-  const file = new WatchedFile<Uint8Array>(path, (bytes) => {
-    const secret = Buffer.from(decode(bytes).toString("latin1").trim(), "latin1");
-    if (secret.length >= SECRET_BYTES_MIN) return secret;
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `The secret in ${path} has ${secret.length} bytes, fewer than ${SECRET_BYTES_MIN}`,
-      "Make one with: head -c 48 /dev/urandom | base64",
-    );
-  });
+  const file = new WatchedFile<Uint8Array>(path, (bytes) => secretOf(decode(bytes), path));
   return () => file.get();
 }

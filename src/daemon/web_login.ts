@@ -75,7 +75,8 @@ function userFinder(
   const rules = tokenRules(configuration);
   return (token) => {
     try {
-      return identify(token, rules(), world.clock.wallMs());
+      const bearer = identify(token, rules(), world.clock.wallMs());
+      return bearer.scope === undefined ? bearer : null;
     } catch (error) {
       if (!isRockpoolError(error, "UNAUTHENTICATED")) throw error;
       const hash = loginTokenHash(token);

@@ -17,6 +17,7 @@ import {
   SEALED_HEADER_BYTES,
 } from "./frame.ts";
 import type { EdgeChunk, EdgeCounters, EdgeWire } from "./ports.ts";
+import { failureOf } from "./single_calls.ts";
 
 /** Nothing more is written while the socket buffers more than this. */
 export const BUFFERED_BYTES_MAX = 1024 * 1024;
@@ -90,17 +91,8 @@ export class EdgeCall {
   /**
    * Checks a chunk against its stored checksums. @throws RockpoolError UNAVAILABLE when they differ
    */
-  verify({ bytes, sums }: EdgeChunk, path: string): void {
-    let at = 0;
-    for (const { lengthBytes, crc } of sums ?? []) {
-      if (this.#deps.crc(bytes.subarray(at, at + lengthBytes)) !== crc)
-        throw new RockpoolError(
-          "UNAVAILABLE",
-          `Bytes of ${path} were damaged on their way from a worker`,
-          "Ask again",
-        );
-      at += lengthBytes;
-    }
+  verify(chunk: EdgeChunk, path: string): void {
+    verifyChunk(chunk, path, this.#deps.crc);
   }
 
   /** Sends a JSON document. By default this is the last frame. */
@@ -149,8 +141,7 @@ export class EdgeCall {
   }
 
   fail(error: RockpoolError): void {
-    const { status, message, remedy } = error;
-    const text = JSON.stringify({ status, message, remedy });
+    const text = JSON.stringify(failureOf(error));
     this.#send(FRAME.error, true, 0, new TextEncoder().encode(text));
   }
 
@@ -202,10 +193,10 @@ export class EdgeCall {
     }
   }
 
-  /** Resolves when the socket has room. @throws RockpoolError CANCELLED */
-  async whenRoom(): Promise<void> {
+  /** Resolves when the socket buffers at most so much. @throws RockpoolError CANCELLED */
+  async whenRoom(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
     const { wire } = this.#deps;
-    while (wire.bufferedBytes() > BUFFERED_BYTES_MAX && !this.signal.aborted) await wire.drained();
+    while (wire.bufferedBytes() > bytesMax && !this.signal.aborted) await wire.drained();
     if (this.signal.aborted) throw cancelled();
   }
 
@@ -216,6 +207,20 @@ export class EdgeCall {
   #give(frame: Uint8Array): void {
     this.#deps.wire.send(frame);
     this.#deps.counters.bytesSent += frame.length;
+  }
+}
+
+/** @throws RockpoolError UNAVAILABLE when a chunk differs from its stored checksums */
+export function verifyChunk({ bytes, sums }: EdgeChunk, path: string, crcOf: Crc): void {
+  let at = 0;
+  for (const { lengthBytes, crc } of sums ?? []) {
+    if (crcOf(bytes.subarray(at, at + lengthBytes)) !== crc)
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `Bytes of ${path} were damaged on their way from a worker`,
+        "Ask again",
+      );
+    at += lengthBytes;
   }
 }
 

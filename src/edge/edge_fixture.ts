@@ -6,6 +6,7 @@ import { RockpoolError } from "../common/errors.ts";
 import { CrcJoiner } from "../kernels/crc_combine.ts";
 import { crc32c } from "../kernels/fallback.ts";
 import { decodeFrame, encodeFrame, FRAME, type Frame } from "./frame.ts";
+import { MemoryBudget } from "./memory_budget.ts";
 import {
   EDGE_LIMITS,
   type EdgeBody,
@@ -64,6 +65,7 @@ export function bodyOf(bytes: Uint8Array, startBytes: number, endBytes: number):
  */
 export class MemoryFiles implements EdgeFiles {
   readonly files = new Map<string, Uint8Array>();
+  readonly headers = new Map<string, Readonly<Record<string, string>>>();
   readonly operations: string[] = [];
   /** The operation of each write. */
   readonly writes: (string | null)[] = [];
@@ -111,7 +113,10 @@ export class MemoryFiles implements EdgeFiles {
     const sumsOf = (piece: Uint8Array, at: number) => this.#sumsOf(bytes, piece, at);
     return {
       status,
+      version: status.etag,
+      headers: async () => this.headers.get(path) ?? {},
       places: () => ({ status, blocks: [] }),
+      placesOf: () => [],
       async *chunks(offset, length, signal) {
         for (let at = offset; at < offset + length; at += chunkBytes) {
           signal.throwIfAborted();
@@ -127,7 +132,7 @@ export class MemoryFiles implements EdgeFiles {
     const pieces: Uint8Array[] = [];
     for await (const piece of body.chunks) pieces.push(piece);
     this.files.set(path, Buffer.concat(pieces));
-    return statusOf(path, body.lengthBytes);
+    return statusOf(path, this.#get(path).length);
   }
 
   async remove(user: string, path: string) {
@@ -146,6 +151,7 @@ export class TestClient {
   readonly session: EdgeSession;
   readonly counters = edgeCounters();
   readonly watches = new Watches();
+  readonly memory = new MemoryBudget(1 << 29);
   closed: { readonly code: number; readonly reason: string } | null = null;
   serves = true;
   nowMs = 0;
@@ -190,8 +196,7 @@ export class TestClient {
           ? { user: "writer", canWrite: true, lastsMs: null }
           : { ...identify(given, rules, this.nowMs), lastsMs: this.tokenLastsMs },
       isValid: () => this.isTokenValid,
-      release: () => {},
-      reads: { take: () => true, give: () => {} },
+      memory: this.memory,
       nowMs: () => this.nowMs,
       onEvent: (event) => this.events.push(event),
       crc: crc32c,

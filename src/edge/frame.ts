@@ -22,6 +22,10 @@
 export const PROTOCOL_VERSION = 1;
 /** The subprotocol that both sides name in `Sec-WebSocket-Protocol`. */
 export const SUBPROTOCOL = "rockpool.v1";
+/** Path of the gateway on the web ports. */
+export const EDGE_PATH = "/edge";
+/** Below it, plain HTTP clients get files. */
+export const FILES_PATH = "/edge/files";
 export const HEADER_BYTES = 16;
 /** Number of header bytes that the checksum covers. */
 export const SEALED_HEADER_BYTES = 12;

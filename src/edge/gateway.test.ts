@@ -11,6 +11,7 @@ import { nodeWorld } from "../world/node_world.ts";
 import { documentOf, MemoryFiles } from "./edge_fixture.ts";
 import { CLOSE, decodeFrame, encodeFrame, FRAME, type Frame } from "./frame.ts";
 import { EdgeGateway, type GatewayOptions } from "./gateway.ts";
+import { CONNECTION_BYTES, MemoryBudget } from "./memory_budget.ts";
 import { EDGE_LIMITS } from "./ports.ts";
 import { parseTokens } from "./tokens.ts";
 
@@ -23,10 +24,12 @@ async function listening(
 ) {
   const files = new MemoryFiles();
   const world = nodeWorld();
+  const memory = new MemoryBudget(1 << 29);
   const gateway = new EdgeGateway({
     files,
     leadership: { serves: () => true, term: () => 1, leader: () => "m2:1", masters: () => [] },
     limits: EDGE_LIMITS,
+    memory,
     kernels: { crc32c },
     clock: world.clock,
     timers: world.timers,
@@ -51,7 +54,7 @@ async function listening(
     server.closeAllConnections();
   });
   const { port } = server.address() as AddressInfo; // it listens on TCP
-  return { files, gateway, url: `ws://127.0.0.1:${port}/edge` };
+  return { files, gateway, memory, url: `ws://127.0.0.1:${port}/edge` };
 }
 
 class Client {
@@ -149,14 +152,16 @@ test("upgrade() refuses foreign pages, and more connections than there may be", 
   assert.equal(await new Client(small.url, ["rockpool.v1"], authorized).refusal(), 503);
   first.socket.close();
   await once(first.socket, "close");
-  const limits = { ...EDGE_LIMITS, connectionsPerUserMax: 1 };
-  const { url } = await listening(context, { limits });
+  const memory = new MemoryBudget(CONNECTION_BYTES);
+  const { url } = await listening(context, { memory });
   const one = await new Client(url, ["rockpool.v1"], authorized).opened();
   assert.equal((await one.next()).type, FRAME.welcome);
-  const two = await new Client(url, ["rockpool.v1"], authorized).opened();
-  assert.equal(documentOf(await two.next())["status"], "RESOURCE_EXHAUSTED");
+  const two = await new Client(`${url}?errors=frames`, ["rockpool.v1"], authorized).opened();
+  const { status, remedy, isFinal } = documentOf(await two.next());
+  assert.deepEqual([status, isFinal], ["RESOURCE_EXHAUSTED", true]);
+  assert.match(String(remedy), /rockpool\.edge\.memory\.max/);
   one.socket.close();
-  await once(one.socket, "close");
+  while (memory.usedBytes > 0) await new Promise(setImmediate);
   const three = await new Client(url, ["rockpool.v1"], authorized).opened();
   assert.equal((await three.next()).type, FRAME.welcome);
 });
@@ -178,7 +183,7 @@ test("who connects and says nothing makes room for others", async (context) => {
 });
 
 test("a client that says goodbye, and takes nothing of what is under way, holds up nobody", async (context) => {
-  const { files, gateway, url } = await listening(context);
+  const { files, gateway, memory, url } = await listening(context);
   let go = () => {};
   const gone = new Promise<void>((resolve) => {
     go = resolve;
@@ -202,12 +207,12 @@ test("a client that says goodbye, and takes nothing of what is under way, holds 
   client.send(FRAME.request, 1, { op: "read", path: "/early" });
   client.send(FRAME.request, 2, { op: "read", path: "/late" });
   client.socket.close();
-  while (gateway.readCount < 2) await new Promise((resolve) => setImmediate(resolve));
+  while (gateway.counters.requests < 2) await new Promise((resolve) => setImmediate(resolve));
   go();
   // Timers run only where nothing spins.
   for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setTimeout(resolve, 1));
   client.socket.terminate();
-  while (gateway.readCount > 0) await new Promise((resolve) => setImmediate(resolve));
+  while (memory.usedBytes > 0) await new Promise((resolve) => setImmediate(resolve));
 });
 
 test("who asks for answers and takes none is not listened to", async (context) => {

@@ -2,8 +2,9 @@
  * The edge gateway of a master: sessions over WebSockets on its web port.
  *
  * Every master has one. The leader's gateway serves requests. A standby names the leader and closes
- * the connection, and so does a leader that loses its leadership. The number of connections is
- * limited, in total and per user. A socket whose client does not read, or is silent, is closed.
+ * the connection, and so does a leader that loses its leadership. For a client behind a proxy, a
+ * standby tunnels the connection to the leader. Connections count against the memory budget. A
+ * socket whose client does not read, or is silent, is closed.
  * @module
  */
 import type { IncomingMessage } from "node:http";
@@ -15,6 +16,7 @@ import { CrcJoiner } from "../kernels/crc_combine.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import type { Clock, Timer, Timers } from "../world/ports.ts";
 import { CLOSE, HEADER_BYTES, PAYLOAD_BYTES_MAX, SUBPROTOCOL } from "./frame.ts";
+import { type MemoryBudget, Overloaded } from "./memory_budget.ts";
 import {
   type EdgeCounters,
   type EdgeFiles,
@@ -25,11 +27,10 @@ import {
   edgeCounters,
 } from "./ports.ts";
 import { EdgeSession, type Identity } from "./session.ts";
-import { identify, type TokenRules } from "./tokens.ts";
+import { leaderCalls, type SingleCalls } from "./single_calls.ts";
+import { type Bearer, bearerOf, identify, type TokenRules } from "./tokens.ts";
 import { Watches } from "./watches.ts";
 
-/** Path of the gateway on the web port. */
-export const EDGE_PATH = "/edge";
 const BEARER_PROTOCOL = "bearer.";
 const CHECK_MS = 1000;
 /** More than reads can fill: two frames and many documents. */
@@ -43,6 +44,9 @@ export type GatewayOptions = {
   readonly files: EdgeFiles;
   readonly leadership: EdgeLeadership;
   readonly limits: EdgeLimits;
+  readonly memory: MemoryBudget;
+  /** Joins a connection to the leader. @returns false when none is known */
+  readonly tunnel?: (request: IncomingMessage, socket: Duplex, head: Buffer) => boolean;
   readonly kernels: Pick<Kernels, "crc32c">;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -63,8 +67,8 @@ export type GatewayOptions = {
  * put one.
  */
 function tokenOf({ headers }: IncomingMessage): string | null {
-  const bearer = /^Bearer +([^\s]+)$/i.exec(headers.authorization ?? "")?.[1];
-  if (bearer !== undefined) return bearer;
+  const bearer = bearerOf(headers);
+  if (bearer !== null) return bearer;
   const offered = (headers["sec-websocket-protocol"] ?? "").split(",").map((one) => one.trim());
   const protocol = offered.find((one) => one.startsWith(BEARER_PROTOCOL));
   return protocol === undefined
@@ -169,16 +173,17 @@ export class EdgeGateway {
   readonly #options: GatewayOptions;
   readonly #server: WebSocketServer;
   readonly #sessions = new Set<EdgeSession>();
-  readonly #byUser = new Map<string, number>();
   readonly #joiner = new CrcJoiner();
   readonly counters: EdgeCounters = edgeCounters();
   readonly watches = new Watches();
-  #reads = 0;
+  /** Serves single calls while this master leads. */
+  readonly calls: SingleCalls;
   #checks: Timer | null = null;
   #isClosed = false;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
+    this.calls = leaderCalls(options.files, options.memory, (token) => this.#identify(token));
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -192,40 +197,58 @@ export class EdgeGateway {
     return this.#sessions.size;
   }
 
-  get readCount(): number {
-    return this.#reads;
-  }
-
   /** Handles a request for a WebSocket. */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const { onEvent, refusalOf, limits } = this.#options;
+    const { onEvent, leadership, tunnel, timers } = this.#options;
     const { remoteAddress = "", remotePort = 0 } = request.socket;
     const peer = `${remoteAddress}:${remotePort}`;
-    const refuse = (status: string, reason: string) => {
-      onEvent({ kind: "edgeRefused", peer, reason });
-      this.#options.refuse(socket, status, reason);
-    };
+    const query = new URLSearchParams(request.url?.split("?")[1]);
     socket.on("error", () => socket.destroy()); // the client is gone; the session notices the close
-    const reason = refusalOf(request.headers);
-    if (reason !== null) {
-      refuse("403 Forbidden", reason);
-      return;
-    }
-    // The oldest connection without a HELLO is closed, so that idle connections cannot block the
-    // gateway.
-    if (this.#sessions.size >= limits.connectionsMax)
-      this.#end([...this.#sessions].find(({ isOpen }) => !isOpen));
-    if (this.#isClosed || this.#sessions.size >= limits.connectionsMax) {
-      refuse("503 Service Unavailable", "This master has too many edge connections");
+    const refusal = this.#accept(request, socket);
+    if (refusal !== null) onEvent({ kind: "edgeRefused", peer, reason: refusal.message });
+    // Browsers and workerd hide the status and text of a refused handshake.
+    if (refusal !== null && query.get("errors") !== "frames") {
+      const status =
+        refusal.status === "PERMISSION_DENIED" ? "403 Forbidden" : "503 Service Unavailable";
+      this.#options.refuse(socket, status, refusal.message);
       return;
     }
     request.socket.setTimeout(0);
     request.socket.setNoDelay(true);
+    const isPassedOn = refusal === null && query.has("forward") && !leadership.serves();
+    if (isPassedOn && tunnel?.(request, socket, head)) return;
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      const wire = new SocketWire(webSocket, socket, peer, this.#options.timers);
+      const wire = new SocketWire(webSocket, socket, peer, timers);
       const session = this.#begin(wire, webSocket, tokenOf(request));
       socket.on("data", () => session.noteBytes());
+      if (refusal === null) return;
+      session.refuse(refusal);
+      this.#sessions.delete(session);
     });
+  }
+
+  /** Counts a connection until it closes. @returns why it is refused instead */
+  #accept({ headers }: IncomingMessage, socket: Duplex): RockpoolError | null {
+    const { refusalOf, limits, memory } = this.#options;
+    const reason = refusalOf(headers);
+    if (reason !== null) return new RockpoolError("PERMISSION_DENIED", reason);
+    // The oldest connection without a HELLO is closed, so that idle connections cannot block the
+    // gateway.
+    if (this.#sessions.size >= limits.connectionsMax || !memory.hasRoomForConnection)
+      this.#end([...this.#sessions].find(({ isOpen }) => !isOpen));
+    if (this.#isClosed) return new RockpoolError("UNAVAILABLE", "This master is stopping");
+    if (this.#sessions.size >= limits.connectionsMax)
+      return new Overloaded(
+        "This master has too many edge connections",
+        "Share connections, or raise rockpool.edge.connections.max",
+      );
+    try {
+      socket.once("close", memory.forConnection());
+      return null;
+    } catch (error) {
+      if (error instanceof Overloaded) return error;
+      throw error;
+    }
   }
 
   #end(session: EdgeSession | undefined): void {
@@ -247,24 +270,21 @@ export class EdgeGateway {
   }
 
   #begin(wire: SocketWire, socket: WebSocket, token: string | null): EdgeSession {
-    const { files, leadership, limits, kernels, clock, onEvent } = this.#options;
+    const { files, leadership, limits, memory, kernels, clock, onEvent } = this.#options;
     const session = new EdgeSession(wire, token, {
-      ...{ files, leadership, limits, onEvent, watches: this.watches, counters: this.counters },
+      ...{
+        files,
+        leadership,
+        limits,
+        memory,
+        onEvent,
+        watches: this.watches,
+        counters: this.counters,
+      },
       crc: (bytes, seed) => kernels.crc32c(bytes, seed),
       joiner: this.#joiner,
       admit: (given) => this.#admit(given),
       isValid: (given, identity) => this.#isValid(given, identity),
-      release: ({ user }) => this.#count(user, -1),
-      reads: {
-        take: () => {
-          if (this.#reads >= limits.readsMax) return false;
-          this.#reads++;
-          return true;
-        },
-        give: () => {
-          this.#reads--;
-        },
-      },
       nowMs: () => clock.monotonicMs(),
     });
     this.#sessions.add(session);
@@ -293,22 +313,16 @@ export class EdgeGateway {
     return session;
   }
 
-  /**
-   * Identifies a client and counts its connection. @throws RockpoolError UNAUTHENTICATED;
-   * RESOURCE_EXHAUSTED
-   */
+  /** @throws RockpoolError UNAUTHENTICATED */
+  #identify(token: string | null): Bearer {
+    const { tokenRules, clock } = this.#options;
+    return identify(token, this.#rules(tokenRules), clock.wallMs());
+  }
+
   #admit(token: string | null): Identity {
-    const { tokenRules, clock, limits } = this.#options;
-    const nowMs = clock.wallMs();
-    const { user, canWrite, expiresMs = null } = identify(token, this.#rules(tokenRules), nowMs);
-    if ((this.#byUser.get(user) ?? 0) >= limits.connectionsPerUserMax)
-      throw new RockpoolError(
-        "RESOURCE_EXHAUSTED",
-        `User ${user} has ${limits.connectionsPerUserMax} edge connections to this master`,
-        "Use one connection for many requests",
-      );
-    this.#count(user, 1);
-    return { user, canWrite, lastsMs: expiresMs === null ? null : expiresMs - nowMs };
+    const { expiresMs, ...bearer } = this.#identify(token);
+    const lastsMs = expiresMs === undefined ? null : expiresMs - this.#options.clock.wallMs();
+    return { ...bearer, lastsMs };
   }
 
   #isValid(token: string | null, { user, canWrite }: Identity): boolean {
@@ -338,12 +352,6 @@ export class EdgeGateway {
         { cause: error },
       );
     }
-  }
-
-  #count(user: string, change: number): void {
-    const count = (this.#byUser.get(user) ?? 0) + change;
-    if (count > 0) this.#byUser.set(user, count);
-    else this.#byUser.delete(user);
   }
 
   #check(): Timer {

@@ -8,16 +8,22 @@ import { replacedWhileListed } from "../common/listing_error.ts";
 import { parsePath } from "../common/path.ts";
 import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
+import type { MemoryBudget } from "./memory_budget.ts";
+import { endedEarly, openRead, requireSame } from "./open_read.ts";
 import type { EdgeFile, EdgeFiles, EdgeLimits, EdgePage } from "./ports.ts";
 import type { StallWatch } from "./stall_watch.ts";
 import type { Watches } from "./watches.ts";
-import type { EdgeEvent, EdgeListing, EdgeRequest, EdgeStatus, Range } from "./words.ts";
+import type { EdgeEvent, EdgeListing, EdgeRequest, Range, ReadRequest } from "./words.ts";
 
 /** Largest range of a readMany request. */
 export const SMALL_RANGE_BYTES_MAX = 64 * 1024;
 /** Index, status and length before each result of readMany. */
 const ITEM_HEADER_BYTES = 12;
 const RANGES_AT_ONCE = 8;
+/** Not 0, since nobody reports when a ping or pong has left. */
+const FLUSHED_BYTES = 16 * 1024;
+/** The window of an upload, and what its writer holds for a worker. */
+const UPLOAD_BYTES = 4 * UPLOAD_WINDOW_BYTES;
 /**
  * Stands between the last name and the directory's id in the `next` of a listing. No name contains
  * it, and it sorts first: an older master, which takes all for a name, goes on at the same entry.
@@ -29,6 +35,7 @@ export type OperationDeps = {
   readonly files: EdgeFiles;
   readonly watches: Watches;
   readonly limits: EdgeLimits;
+  readonly memory: MemoryBudget;
   readonly stalls: Pick<StallWatch, "whenCurrent">;
   readonly user: string;
   readonly canWrite: boolean;
@@ -51,14 +58,21 @@ export async function serveRequest(
       return list(request, call, deps);
     case "read":
       return read(request, call, deps);
-    case "readMany":
-      return readMany(request.ranges, call, deps);
+    case "readMany": {
+      const bytes = request.ranges.reduce((sum, { length }) => sum + length, 0);
+      const heldBytes = Math.min(bytes, call.frameBytes + RANGES_AT_ONCE * SMALL_RANGE_BYTES_MAX);
+      const release = deps.memory.forTransfer(heldBytes);
+      return readMany(request.ranges, call, deps).finally(release);
+    }
     case "locate":
       return call.reply((await files.open(user, request.path, request.id)).places());
     case "watch":
       return watch(request, call, deps);
-    case "write":
-      return write(request, call, deps);
+    case "write": {
+      requireWriter(deps);
+      const release = deps.memory.forTransfer(Math.min(request.length ?? Infinity, UPLOAD_BYTES));
+      return write(request, call, deps).finally(release);
+    }
     case "delete": {
       requireWriter(deps);
       const { path, recursive: isRecursive = false, operation = null } = request;
@@ -119,20 +133,17 @@ function fitting({ entries, isTruncated, directoryId }: EdgePage): EdgeListing {
   return fitting({ entries: half, isTruncated: true, directoryId });
 }
 
-async function read(
-  request: Extract<EdgeRequest, { op: "read" }>,
-  call: EdgeCall,
-  { files, user }: OperationDeps,
-): Promise<void> {
-  const file = await files.open(user, request.path);
-  const { status } = file;
-  requireSame(status, request.etag);
-  const start = Math.min(request.offset ?? 0, status.lengthBytes);
-  const end = Math.min(start + (request.length ?? status.lengthBytes), status.lengthBytes);
-  await call.reply({ status, offset: start, length: end - start }, false);
-  let at = start;
-  if (end > start)
-    for await (const chunk of file.chunks(start, end - start, call.signal)) {
+async function read(request: ReadRequest, call: EdgeCall, deps: OperationDeps): Promise<void> {
+  const flushed = () => call.whenRoom(FLUSHED_BYTES);
+  const { head, chunks, close } = await openRead(request, {
+    ...deps,
+    signal: call.signal,
+    flushed,
+  });
+  try {
+    await call.reply(head, false);
+    let at = head.offset;
+    for await (const chunk of chunks) {
       // If a frame holds only part of a stretch, its checksum is computed anew. So the stored one
       // is checked first.
       if (chunk.sums?.some(({ lengthBytes }) => lengthBytes > call.frameBytes))
@@ -140,18 +151,10 @@ async function read(
       await call.chunk(chunk, at);
       at += chunk.bytes.length;
     }
-  if (at !== end) throw endedEarly(request.path, at, end);
-  call.end();
-}
-
-function endedEarly(path: string, at: number, end: number): RockpoolError {
-  const what = `${path} ended at byte ${at}, before ${end}`;
-  return new RockpoolError("UNAVAILABLE", what, "Read on from there");
-}
-
-function requireSame({ path, etag }: EdgeStatus, wanted: string | undefined): void {
-  if (wanted !== undefined && wanted !== etag)
-    throw new RockpoolError("ABORTED", `${path} was replaced`, "Read it from the beginning");
+    call.end();
+  } finally {
+    await close();
+  }
 }
 
 type Item = { readonly index: number; readonly code: number; readonly bytes: Uint8Array };
@@ -260,38 +263,37 @@ async function write(
   call: EdgeCall,
   deps: OperationDeps,
 ): Promise<void> {
-  requireWriter(deps);
-  const { path, length, overwrite: isOverwrite = false, operation = null } = request;
-  if (length > deps.limits.writeBytesMax)
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `${path} is to have ${length} bytes, more than the ${deps.limits.writeBytesMax} that the edge takes`,
-      "Write large files with a client of the cluster, or raise rockpool.edge.write.max",
-    );
+  const { path, length, ifMatch, headers, operation = null } = request;
+  const { writeBytesMax } = deps.limits;
+  const isOverwrite = request.overwrite === true || ifMatch !== undefined;
+  requireAllowedLength(path, length ?? 0, writeBytesMax);
   async function* chunks() {
-    yield* exactly(call.upload(), length, path);
+    let received = 0;
+    for await (const bytes of call.upload()) {
+      received += bytes.length;
+      if (received > (length ?? Infinity)) break;
+      requireAllowedLength(path, received, writeBytesMax);
+      yield bytes;
+    }
+    if (received !== (length ?? received))
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `The body of ${path} is not the ${length} bytes that were announced`,
+        "Send as many bytes as the request says",
+      );
     if (isOverwrite) await requireAwaited(call, deps);
   }
-  const body = { lengthBytes: length, chunks: chunks() };
-  const { signal } = call;
-  const options = { isOverwrite, operation, signal };
-  await call.reply(await deps.files.create(deps.user, path, body, options));
+  const options = { isOverwrite, operation, ifMatch, headers, signal: call.signal };
+  await call.reply(await deps.files.create(deps.user, path, { chunks: chunks() }, options));
 }
 
-/** Fails if the body's length differs from the announced one. */
-async function* exactly(chunks: AsyncIterable<Uint8Array>, lengthBytes: number, path: string) {
-  let received = 0;
-  for await (const bytes of chunks) {
-    received += bytes.length;
-    if (received > lengthBytes) break;
-    yield bytes;
-  }
-  if (received !== lengthBytes)
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `The body of ${path} is not the ${lengthBytes} bytes that were announced`,
-      "Send as many bytes as the request says",
-    );
+function requireAllowedLength(path: string, lengthBytes: number, bytesMax: number): void {
+  if (lengthBytes <= bytesMax) return;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `${path} is to have ${lengthBytes} bytes, more than the ${bytesMax} that the edge takes`,
+    "Write large files with a client of the cluster, or raise rockpool.edge.write.max",
+  );
 }
 
 /** Runs until it is cancelled. Events that do not fit are replaced by one "missed". */

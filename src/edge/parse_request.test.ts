@@ -26,8 +26,8 @@ test("parseRequest() gives no list longer than the protocol says", () => {
   }
 });
 
-test("parseHello() takes tokens of up to 4096 characters", () => {
+test("parseHello() takes tokens of up to 8192 characters", () => {
   const hello = (length: number) => parseHello(payload({ version: 1, token: "t".repeat(length) }));
-  assert.equal(hello(4096).token?.length, 4096);
-  assert.throws(() => hello(4097), { status: "INVALID_ARGUMENT" });
+  assert.equal(hello(8192).token?.length, 8192);
+  assert.throws(() => hello(8193), { status: "INVALID_ARGUMENT" });
 });

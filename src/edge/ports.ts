@@ -2,7 +2,7 @@
  * The gateway's ports to its master, so that tests can use fakes.
  * @module
  */
-import type { EdgeEvent, EdgePlaces, EdgeStatus } from "./words.ts";
+import type { EdgeEvent, EdgePlaces, EdgeStatus, Place } from "./words.ts";
 
 /** A part of a listing. */
 export type EdgePage = {
@@ -21,6 +21,10 @@ export type EdgeChunk = { readonly bytes: Uint8Array; readonly sums: readonly Su
 /** An open file. Its user may read it. */
 export interface EdgeFile {
   readonly status: EdgeStatus;
+  /** Changes with the content only. */
+  readonly version: string;
+  /** The headers that were stored with it. */
+  headers(): Promise<Readonly<Record<string, string>>>;
   /** The bytes in order, exactly as many as requested. The range must be within the file. */
   chunks(
     offsetBytes: number,
@@ -29,12 +33,11 @@ export interface EdgeFile {
   ): AsyncGenerator<EdgeChunk, void, undefined>;
   /** URLs from which the bytes can be read without this master. */
   places(): EdgePlaces;
+  /** The same for as much of a range, from its beginning, as workers can serve. */
+  placesOf(offsetBytes: number, lengthBytes: number): readonly Place[];
 }
 
-export type EdgeBody = {
-  readonly lengthBytes: number;
-  readonly chunks: AsyncIterable<Uint8Array>;
-};
+export type EdgeBody = { readonly chunks: AsyncIterable<Uint8Array> };
 
 export type EdgeWriteOptions = {
   readonly isOverwrite: boolean;
@@ -43,6 +46,9 @@ export type EdgeWriteOptions = {
    * with `isOverwrite`.
    */
   readonly operation: string | null;
+  /** The ETag of the file that is replaced; with another, the write fails with ABORTED. */
+  readonly ifMatch?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal: AbortSignal;
 };
 
@@ -54,10 +60,16 @@ export interface EdgeFiles {
   list(user: string, path: string, after: string, limit: number): Promise<EdgePage>;
   /**
    * @param id of a file that is opened instead, if the user may find it
+   * @param follows whether it may be opened at the path that it has now
    * @throws RockpoolError PERMISSION_DENIED; FAILED_PRECONDITION for a directory or a file still
    * being written
    */
-  open(user: string, path: string, id?: string): Promise<EdgeFile>;
+  open(
+    user: string,
+    path: string,
+    id?: string,
+    follows?: (path: string) => boolean,
+  ): Promise<EdgeFile>;
   /**
    * Fails when the user may not list the directory.
    * @returns a function that tells whether the user may see a name below it, by the permissions of
@@ -135,13 +147,10 @@ export interface EdgeWire {
 
 export type EdgeLimits = {
   readonly connectionsMax: number;
-  readonly connectionsPerUserMax: number;
   /** Requests of one connection that run at once. */
   readonly requestsMax: number;
   readonly watchesMax: number;
   readonly writeBytesMax: number;
-  /** Reads of all connections that run at once. */
-  readonly readsMax: number;
   /** A connection whose client is silent for this long is closed. */
   readonly idleMs: number;
   /** A connection whose client reads nothing of the buffered data for this long is closed. */
@@ -154,12 +163,10 @@ export type EdgeLimits = {
 };
 
 export const EDGE_LIMITS: EdgeLimits = {
-  connectionsMax: 128,
-  connectionsPerUserMax: 64,
+  connectionsMax: 10_000,
   requestsMax: 64,
   watchesMax: 64,
-  writeBytesMax: 16 * 1024 * 1024,
-  readsMax: 256,
+  writeBytesMax: Number.MAX_SAFE_INTEGER,
   idleMs: 60_000,
   stallMs: 30_000,
   creditWaitMs: 60_000,

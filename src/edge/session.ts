@@ -16,14 +16,17 @@ import {
   PAYLOAD_BYTES_MAX,
   PROTOCOL_VERSION,
 } from "./frame.ts";
+import type { MemoryBudget } from "./memory_budget.ts";
 import { expectsUpload, FIRST_UPLOAD_BYTES, serveRequest } from "./operations.ts";
-import { parseHello, parseRequest } from "./parse_request.ts";
+import { parseHello, parseRequest, requireVersion } from "./parse_request.ts";
 import type { EdgeFiles, EdgeGatewayEvent, EdgeLeadership, EdgeLimits } from "./ports.ts";
+import { confined, type Scope } from "./scope.ts";
+import { failureOf, publicError } from "./single_calls.ts";
 import { StallWatch } from "./stall_watch.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeRequest, Moved, Welcome } from "./words.ts";
 
-export const CAPABILITIES = ["readMany", "write", "watch", "locate"] as const;
+export const CAPABILITIES = ["readMany", "write", "watch", "locate", "upload"] as const;
 /**
  * Default frame size, unless HELLO sets one: an eighth of the request's first credit, within these
  * limits. Each frame costs a turn of the event loop at both ends.
@@ -42,6 +45,7 @@ const HELLO_MS = 10_000;
 export type Identity = {
   readonly user: string;
   readonly canWrite: boolean;
+  readonly scope?: Scope | undefined;
   /** Time until the token expires; null: valid while it is in the file. */
   readonly lastsMs: number | null;
 };
@@ -51,16 +55,11 @@ export type SessionDeps = Omit<CallDeps, "wire"> & {
   readonly leadership: EdgeLeadership;
   readonly watches: Watches;
   readonly limits: EdgeLimits;
-  /**
-   * @throws RockpoolError UNAUTHENTICATED; RESOURCE_EXHAUSTED when the user has too many
-   * connections
-   */
+  readonly memory: MemoryBudget;
+  /** @throws RockpoolError UNAUTHENTICATED */
   readonly admit: (token: string | null) => Identity;
   /** Whether an admitted token still gives the same rights. */
   readonly isValid: (token: string | null, identity: Identity) => boolean;
-  readonly release: (identity: Identity) => void;
-  /** Counts reads of all connections. `take` returns false when there are too many. */
-  readonly reads: { take(): boolean; give(): void };
   readonly nowMs: () => number;
   readonly onEvent: (event: EdgeGatewayEvent) => void;
 };
@@ -152,7 +151,7 @@ export class EdgeSession {
     else if (this.#stuck !== null && now - this.#stuck.sinceMs > limits.stallMs)
       this.end(CLOSE.timeout, "what was sent is not taken");
     else if (this.#open !== null && now >= this.#open.expiresAtMs)
-      this.#refuse(
+      this.refuse(
         new RockpoolError(
           "UNAUTHENTICATED",
           "The time of the token is over",
@@ -160,7 +159,7 @@ export class EdgeSession {
         ),
       );
     else if (this.#open !== null && !isValid(this.#open.token, this.#open.identity))
-      this.#refuse(
+      this.refuse(
         new RockpoolError(
           "UNAUTHENTICATED",
           "The token was removed, or its rights have changed",
@@ -180,8 +179,9 @@ export class EdgeSession {
   }
 
   /** Sends an error, and closes the connection. */
-  #refuse({ status, message, remedy }: RockpoolError): void {
-    this.#send(FRAME.error, 0, { status, message, remedy });
+  refuse(error: RockpoolError): void {
+    const { status } = error;
+    this.#send(FRAME.error, 0, failureOf(error));
     this.end(status === "UNAUTHENTICATED" ? CLOSE.unauthenticated : CLOSE.protocol, status);
   }
 
@@ -199,7 +199,6 @@ export class EdgeSession {
     for (const call of this.#calls.values()) call.abort();
     if (this.#open === null) return;
     const { identity } = this.#open;
-    this.#deps.release(identity);
     const { peer } = this.#wire;
     this.#deps.onEvent({ kind: "edgeDisconnected", peer, user: identity.user, code, reason });
   }
@@ -213,17 +212,11 @@ export class EdgeSession {
     }
     try {
       const hello = parseHello(frame.payload);
-      if (hello.version !== PROTOCOL_VERSION)
-        throw new RockpoolError(
-          "UNIMPLEMENTED",
-          `This master speaks version ${PROTOCOL_VERSION} of the edge protocol, and not ${hello.version}`,
-          "Use a client of this version of Rockpool",
-        );
+      requireVersion(hello);
       const token = hello.token ?? this.#token;
       const identity = admit(token);
       const frameBytes = boundedFrameBytes(hello.frameBytes ?? FRAME_BYTES);
       if (!leadership.serves()) {
-        this.#deps.release(identity);
         this.moved();
         return;
       }
@@ -249,7 +242,7 @@ export class EdgeSession {
     } catch (error) {
       const failure = this.#failure(error);
       onEvent({ kind: "edgeRefused", peer, reason: failure.message });
-      this.#refuse(failure);
+      this.refuse(failure);
     }
   }
 
@@ -316,10 +309,8 @@ export class EdgeSession {
   }
 
   async #serve(request: EdgeRequest, call: EdgeCall, open: Open): Promise<void> {
-    const { files, watches, limits, reads, leadership } = this.#deps;
+    const { files, watches, limits, memory, leadership } = this.#deps;
     const isWatch = request.op === "watch";
-    const isRead = request.op === "read" || request.op === "readMany";
-    let holdsRead = false;
     this.#runningCount++;
     if (isWatch) this.#watchCount++;
     try {
@@ -327,21 +318,17 @@ export class EdgeSession {
         throw tooMany(`more than ${limits.watchesMax} watches`);
       if (!isWatch && this.#runningCount - this.#watchCount > limits.requestsMax)
         throw tooMany(`more than ${limits.requestsMax} requests at once`);
-      holdsRead = isRead && reads.take();
-      if (isRead && !holdsRead)
-        throw new RockpoolError(
-          "RESOURCE_EXHAUSTED",
-          `This master passes on ${limits.readsMax} reads at a time, and has as many`,
-          "Ask again in a moment",
-        );
-      const stalls = this.#stalls;
-      await serveRequest(request, call, { files, watches, limits, stalls, ...open.identity });
+      const { user, canWrite, scope } = open.identity;
+      await serveRequest(request, call, {
+        ...{ watches, limits, memory, user, canWrite },
+        files: confined(files, scope),
+        stalls: this.#stalls,
+      });
     } catch (error) {
       if (this.#isOver || call.signal.aborted) return;
       if (isRockpoolError(error, "UNAVAILABLE") && !leadership.serves()) this.moved();
       else call.fail(this.#failure(error));
     } finally {
-      if (holdsRead) reads.give();
       if (isWatch) this.#watchCount--;
       this.#runningCount--;
       if (this.#calls.get(call.id) === call) this.#calls.delete(call.id);
@@ -350,9 +337,9 @@ export class EdgeSession {
 
   #failure(error: unknown): RockpoolError {
     this.#deps.counters.failures++;
-    if (isRockpoolError(error)) return error;
-    this.#deps.onEvent({ kind: "edgeFailed", peer: this.#wire.peer, error });
-    return new RockpoolError("INTERNAL", "The gateway failed", "The master's log says why");
+    return publicError(error, (cause) =>
+      this.#deps.onEvent({ kind: "edgeFailed", peer: this.#wire.peer, error: cause }),
+    );
   }
 
   #send(type: number, id: number, document: unknown): void {

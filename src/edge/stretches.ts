@@ -1,5 +1,5 @@
 /**
- * The format in which workers send a block's bytes with checksums over HTTP
+ * The format in which bytes travel with their checksums over HTTP
  * (docs/reference/edge_protocol.md).
  *
  * Pure. Uses only web types. A body is a sequence of stretches, little-endian:
@@ -14,6 +14,7 @@
  * @module
  */
 
+export const STRETCHES_TYPE = "application/vnd.rockpool.chunks";
 export const STRETCH_HEADER_BYTES = 8;
 /**
  * Workers end each stretch at a multiple of this in the block. It is also the frame size of an edge
@@ -44,6 +45,14 @@ export function writeStretchHeader(
   view.setUint32(0, lengthBytes, true);
   view.setUint32(4, crc, true);
   return STRETCH_HEADER_BYTES;
+}
+
+/** A stretch that holds a JSON document. */
+export function documentStretch(document: unknown, crc: (bytes: Uint8Array) => number): Memory {
+  const text = new TextEncoder().encode(JSON.stringify(document));
+  const stretch = new Uint8Array(STRETCH_HEADER_BYTES + text.length);
+  stretch.set(text, writeStretchHeader(stretch, 0, text.length, crc(text)));
+  return stretch;
 }
 
 /** Splits one body into its stretches. */

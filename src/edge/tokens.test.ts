@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
+import { type Path, parsePath } from "../common/path.ts";
 import { identify, parseTokens, requireUserName, signToken, verifyToken } from "./tokens.ts";
 
 const SECRET = Buffer.alloc(32, 7);
@@ -41,6 +42,18 @@ test("verifyToken() takes what signToken() made, until its time is over, and not
     const other = token[at] === "A" ? "B" : "A";
     const changed = token.slice(0, at) + other + token.slice(at + 1);
     assert.equal(verifyToken(changed, SECRET, 999), null, `changed at ${at}`);
+  }
+});
+
+test("a token for a folder has a prefix of its own, and is void without a valid path", () => {
+  const claims = { user: "ann", canWrite: true, expiresMs: 1000 };
+  const scope = { kind: "folder", path: parsePath("/a") } as const;
+  const token = signToken({ ...claims, scope }, SECRET);
+  assert.deepEqual(verifyToken(token, SECRET, 0), { ...claims, scope });
+  assert.equal(verifyToken(token.replace("rp2.", "rp1."), SECRET, 0), null);
+  for (const path of ["", "a", "/a/.."]) {
+    const invalid = signToken({ ...claims, scope: { ...scope, path: path as Path } }, SECRET);
+    assert.equal(verifyToken(invalid, SECRET, 0), null);
   }
 });
 

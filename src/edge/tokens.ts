@@ -10,15 +10,20 @@
  *
  * A signed token contains its user: `rp1.<base64url of JSON {user, write, expiresMs}>.<base64url of
  * HMAC-SHA256>`. The signature covers everything before the last dot. Comparisons take constant
- * time.
+ * time. A token for one `folder` or `file` names it among the claims, and begins with `rp2`, so that
+ * masters that would ignore the limit refuse it.
  * @module
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { parsePath } from "../common/path.ts";
 import { loginTokenHash } from "../world/login_token.ts";
+import type { Scope } from "./scope.ts";
 
 const TOKEN_LENGTH_MIN = 16;
+const SECRET_BYTES_MIN = 32;
 const SIGNED_PREFIX = "rp1";
+const SCOPED_PREFIX = "rp2";
 const USER = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,255}$/;
 
 /** The user of a token. */
@@ -27,6 +32,8 @@ export type Bearer = {
   readonly canWrite: boolean;
   /** End of a signed token's validity. */
   readonly expiresMs?: number;
+  /** Only the edge gateway enforces this, so all other services must refuse the token. */
+  readonly scope?: Scope;
 };
 
 /**
@@ -74,7 +81,23 @@ export function tokensWithout(text: string, user: string): string {
 
 /** Whether a text was made as a token, by the cluster or with its secret. */
 export function isToken(text: string): boolean {
-  return loginTokenHash(text) !== null || text.startsWith(`${SIGNED_PREFIX}.`);
+  return loginTokenHash(text) !== null || /^rp[12]\./.test(text);
+}
+
+/** The token in the `Authorization` header. */
+export function bearerOf({ authorization = "" }: { readonly authorization?: string | undefined }) {
+  return /^Bearer +([^\s]+)$/i.exec(authorization)?.[1] ?? null;
+}
+
+/** The secret in a file, without surrounding white space. @throws RockpoolError INVALID_ARGUMENT */
+export function secretOf(content: Buffer, path: string): Uint8Array {
+  const secret = Buffer.from(content.toString("latin1").trim(), "latin1");
+  if (secret.length >= SECRET_BYTES_MIN) return secret;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `The secret in ${path} has ${secret.length} bytes, fewer than ${SECRET_BYTES_MIN}`,
+    "Make one with: head -c 48 /dev/urandom | base64",
+  );
 }
 
 export type TokenClaims = Bearer & { readonly expiresMs: number };
@@ -82,28 +105,47 @@ export type TokenClaims = Bearer & { readonly expiresMs: number };
 const macOf = (text: string, secret: Uint8Array) =>
   createHmac("sha256", secret).update(text).digest();
 
-export function signToken({ user, canWrite, expiresMs }: TokenClaims, secret: Uint8Array): string {
-  const claims = Buffer.from(JSON.stringify({ user, write: canWrite, expiresMs }));
-  const text = `${SIGNED_PREFIX}.${claims.toString("base64url")}`;
+export function signToken(given: TokenClaims, secret: Uint8Array): string {
+  const { user, canWrite: write, expiresMs, scope } = given;
+  const claims = JSON.stringify({
+    user,
+    write,
+    expiresMs,
+    ...(scope && { [scope.kind]: scope.path }),
+  });
+  const prefix = scope === undefined ? SIGNED_PREFIX : SCOPED_PREFIX;
+  const text = `${prefix}.${Buffer.from(claims).toString("base64url")}`;
   return `${text}.${macOf(text, secret).toString("base64url")}`;
+}
+
+/** Null unless the claims name exactly one valid path. */
+function scopeOf({ folder, file }: Readonly<Record<string, unknown>>): Scope | null {
+  const path = folder ?? file;
+  if (typeof path !== "string" || (folder !== undefined && file !== undefined)) return null;
+  try {
+    return { kind: folder === undefined ? "file" : "folder", path: parsePath(path) };
+  } catch (error) {
+    if (isRockpoolError(error)) return null;
+    throw error;
+  }
 }
 
 /** Checks a signed token. @returns null when the signature is wrong or the token has expired */
 export function verifyToken(token: string, secret: Uint8Array, nowMs: number): Bearer | null {
   const [prefix, claims = "", signature = "", ...rest] = token.split(".");
-  if (prefix !== SIGNED_PREFIX || rest.length > 0) return null;
+  if ((prefix !== SIGNED_PREFIX && prefix !== SCOPED_PREFIX) || rest.length > 0) return null;
   const given = Buffer.from(signature, "base64url");
   const wanted = macOf(`${prefix}.${claims}`, secret);
   if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) return null;
   // The signature proves that its maker has the secret.
-  const { user, write, expiresMs } = JSON.parse(Buffer.from(claims, "base64url").toString()) as {
-    user?: unknown;
-    write?: unknown;
-    expiresMs?: unknown;
-  };
+  const fields: Record<string, unknown> = JSON.parse(Buffer.from(claims, "base64url").toString());
+  const { user, write, expiresMs } = fields;
   if (typeof user !== "string" || !USER.test(user)) return null;
   if (typeof expiresMs !== "number" || expiresMs <= nowMs) return null;
-  return { user, canWrite: write === true, expiresMs };
+  const bearer = { user, canWrite: write === true, expiresMs };
+  if (prefix === SIGNED_PREFIX) return bearer;
+  const scope = scopeOf(fields);
+  return scope === null ? null : { ...bearer, scope };
 }
 
 export type TokenRules = {

@@ -69,6 +69,65 @@ export type Range = {
   readonly etag?: string;
 };
 
+/** The method of an HTTP request, and its conditional and range headers by lower-case name. */
+export type Selection = { readonly method?: string; readonly [name: string]: string | undefined };
+
+export type ReadRequest = {
+  readonly op: "read";
+  readonly path: string;
+  readonly offset?: number;
+  /** Default: to the end of the file. */
+  readonly length?: number;
+  /** Reads so many bytes at the end, instead of `offset` and `length`. */
+  readonly suffix?: number;
+  /** Reads what the answer to an HTTP request begins with, instead of any other range. */
+  readonly select?: Selection;
+  /** If set, the read fails when the file's etag differs. */
+  readonly etag?: string;
+  /** With `version`, continues a read, also of a file that was moved. `etag` is then ignored. */
+  readonly id?: string;
+  readonly version?: string;
+  /** Asks for the headers that were stored with the file. */
+  readonly headers?: boolean;
+  /** A longer range may be answered with `places` instead of data. */
+  readonly directAbove?: number;
+};
+
+/** A range of a block, and signed URLs of that block. */
+export type Place = {
+  readonly urls: readonly string[];
+  readonly start: number;
+  readonly length: number;
+};
+
+/** The answer to `read`. */
+export type ReadHead = {
+  readonly status: EdgeStatus;
+  readonly offset: number;
+  readonly length: number;
+  /** Names the content, whatever its path and times. Masters before 0.6.0 leave it out. */
+  readonly version?: string;
+  /** By lower-case name. User metadata begins with `x-amz-meta-`. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** No data follows: these hold the beginning of the range, in order. */
+  readonly places?: readonly Place[];
+};
+
+/** The body of `POST /edge`. */
+export type SingleCall = {
+  readonly version: number;
+  readonly token?: string;
+  readonly isForwarded?: boolean;
+  readonly request: Extract<EdgeRequest, { op: "status" | "read" }>;
+};
+
+/** Where a client should ask next time. `leader` is null if it may stay. */
+export type Routing = Moved;
+
+/** The beginning of the answer to `POST /edge`. */
+export type SingleAnswer<T> = Routing &
+  ({ readonly result: T } | { readonly failure: EdgeFailure });
+
 export type EdgeRequest =
   | { readonly op: "status"; readonly path: string }
   | {
@@ -78,15 +137,7 @@ export type EdgeRequest =
       readonly after?: string;
       readonly limit?: number;
     }
-  | {
-      readonly op: "read";
-      readonly path: string;
-      readonly offset?: number;
-      /** Default: to the end of the file. */
-      readonly length?: number;
-      /** If set, the read fails when the file's etag differs. */
-      readonly etag?: string;
-    }
+  | ReadRequest
   | { readonly op: "readMany"; readonly ranges: readonly Range[] }
   | {
       readonly op: "locate";
@@ -97,8 +148,13 @@ export type EdgeRequest =
   | {
       readonly op: "write";
       readonly path: string;
-      readonly length: number;
+      /** Left out: the body ends with its last frame. */
+      readonly length?: number;
       readonly overwrite?: boolean;
+      /** Replaces only the file with this ETag. */
+      readonly ifMatch?: string;
+      /** Stored with the file, by lower-case name. */
+      readonly headers?: Readonly<Record<string, string>>;
       /** Counts only with `overwrite`. */
       readonly operation?: string;
     }
@@ -150,4 +206,6 @@ export type EdgeFailure = {
   readonly status: string;
   readonly message: string;
   readonly remedy: string;
+  /** The process is overloaded: report that, instead of trying again. */
+  readonly isFinal?: boolean;
 };

@@ -215,7 +215,7 @@ export function commandGroups(parts: ShellParts): Groups {
     ],
     token: [
       [
-        ["add", "list", "remove", "login", "logout"],
+        ["add", "list", "remove", "sign", "link", "login", "logout"],
         async () => (await import("./hosts/tokens.ts")).TOKEN_COMMANDS,
       ],
     ],

@@ -56,6 +56,16 @@ export class Connections {
     this.#known.delete(socket);
   }
 
+  /** Stops counting a connection during an answer. @returns what counts it again, as idle */
+  exempt(socket: Socket): () => void {
+    this.#known.delete(socket);
+    return () => {
+      if (socket.destroyed || this.#known.has(socket)) return;
+      if (this.#known.size >= this.#max) this.#giveWay();
+      this.#known.set(socket, { requestCount: 0, sinceMs: this.#nowMs(), sinceBytes: 0 });
+    };
+  }
+
   /** A request begins. */
   begin(socket: Socket): void {
     this.#change(socket, 1);
@@ -69,7 +79,7 @@ export class Connections {
   #change(socket: Socket, by: number): void {
     const connection = this.#known.get(socket);
     if (connection === undefined) return;
-    connection.requestCount += by;
+    connection.requestCount = Math.max(0, connection.requestCount + by);
     if (connection.requestCount > (by > 0 ? 1 : 0)) return;
     connection.sinceMs = this.#nowMs();
     connection.sinceBytes = movedBytes(socket);

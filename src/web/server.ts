@@ -25,6 +25,8 @@ import { IncomingRequest } from "./incoming_request.ts";
 
 export type WebRequest = {
   readonly method: "GET" | "POST";
+  /** The method as it was sent. `method` has GET for HEAD, and for a preflight of edge files. */
+  readonly verb?: string;
   /** The decoded path, without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
@@ -43,19 +45,25 @@ export type WebRequest = {
   readonly isMember: boolean;
   /** Fires when the client is gone. */
   readonly signal: AbortSignal;
+  /**
+   * Exempts the connection from the port's limit until the answer has ended, because the handler
+   * limits such requests itself. @param release is called then
+   */
+  readonly meter?: (release: () => void) => void;
 };
 
 /** A body that is produced while it is sent. */
 export type WebPieces = {
   /** Each piece may reuse the memory of the one before. */
-  readonly pieces: AsyncIterable<Uint8Array>;
+  readonly pieces: AsyncIterable<Uint8Array | readonly Uint8Array[]>;
   /** Always called once, even if nothing was read. */
   readonly close: () => Promise<void>;
 };
 
 export type WebReply = {
   readonly status: number;
-  readonly contentType: string;
+  /** Null: `headers` has it, or the answer has none. */
+  readonly contentType: string | null;
   readonly body: string | Uint8Array | Readable | WebPieces;
   /** Length of a stream, if known. */
   readonly lengthBytes?: number;
@@ -101,7 +109,10 @@ const BODY_TIMEOUT_MS = 10_000;
  * A connection without any transfer for this long is closed: the client is gone or far too slow.
  */
 const SILENCE_MAX_MS = 60_000;
-const KEEP_ALIVE_MS = 5_000;
+/** Edge platforms and load balancers keep connections, and each new one costs round trips. */
+const KEEP_ALIVE_MS = 60_000;
+/** The only paths that pages of other origins may ask about with OPTIONS. */
+const PREFLIGHT_PATHS = "/edge/files/";
 /** Time for a refused client to read the reason. */
 const REFUSED_LINGER_MS = 1_000;
 const SECURITY_HEADERS: Readonly<Record<string, string>> = {
@@ -218,11 +229,12 @@ export function pathParameter({ query, search }: WebRequest, name = "path"): str
 
 async function replyTo(
   incoming: IncomingMessage,
-  signal: AbortSignal,
+  own: Pick<WebRequest, "signal" | "meter">,
   options: Pick<WebServerOptions, "handle" | "onError">,
 ): Promise<WebReply> {
   const { url = "", method = "" } = incoming;
-  if (method !== "GET" && method !== "HEAD" && method !== "POST")
+  const isPreflight = method === "OPTIONS" && url.startsWith(PREFLIGHT_PATHS);
+  if (method !== "GET" && method !== "HEAD" && method !== "POST" && !isPreflight)
     return {
       ...plainText(405, "Only GET, HEAD and POST are served here"),
       headers: { allow: "GET, HEAD, POST" },
@@ -238,6 +250,7 @@ async function replyTo(
   try {
     const reply = await options.handle({
       method: method === "POST" ? "POST" : "GET",
+      verb: method,
       path,
       query: new URLSearchParams(at < 0 ? "" : url.slice(at + 1)),
       search: at < 0 ? "" : url.slice(at),
@@ -246,11 +259,11 @@ async function replyTo(
       peer: `${remoteAddress}:${remotePort}`,
       isEncrypted: standing === "member" || standing === "encrypted",
       isMember: standing === "member",
-      signal,
+      ...own,
     });
     return reply ?? plainText(404, "There is no such page");
   } catch (error) {
-    if (signal.aborted) return plainText(499, "The client is gone");
+    if (own.signal.aborted) return plainText(499, "The client is gone");
     options.onError(path, error);
     return plainText(500, "The page failed; the log says why");
   }
@@ -260,7 +273,7 @@ async function replyTo(
  * Sends pieces one at a time. The next one is requested only after the previous one was written.
  */
 async function pour(
-  pieces: AsyncIterable<Uint8Array>,
+  pieces: WebPieces["pieces"],
   response: ServerResponse,
   signal: AbortSignal,
 ): Promise<void> {
@@ -272,7 +285,10 @@ async function pour(
     if (!signal.aborted)
       await new Promise<void>((resolve) => {
         settle = resolve;
-        response.write(piece, written);
+        const parts = piece instanceof Uint8Array ? [piece] : piece;
+        if (parts.length === 0) resolve();
+        for (const [at, part] of parts.entries())
+          response.write(part, at === parts.length - 1 ? written : undefined);
       });
     if (signal.aborted) return;
   }
@@ -317,7 +333,7 @@ async function send(
   const isUnread = !incoming.complete;
   response.writeHead(status, {
     ...SECURITY_HEADERS,
-    "content-type": contentType,
+    ...(contentType === null ? {} : { "content-type": contentType }),
     ...(length === undefined ? {} : { "content-length": length }),
     ...(isUnread || status === 405 ? { connection: "close" } : {}),
     ...headers,
@@ -327,11 +343,15 @@ async function send(
   else await sendStream(bytes, isHead, response, signal);
 }
 
-/** Answers one request, also of a server that has other pages of its own. */
+/**
+ * Answers one request, also of a server that has other pages of its own.
+ * @param exempt takes the connection out of the port's limit, and returns what puts it back
+ */
 export async function answer(
   incoming: IncomingMessage,
   response: ServerResponse,
   options: Pick<WebServerOptions, "handle" | "onError">,
+  exempt?: () => () => void,
 ): Promise<void> {
   const aborter = new AbortController();
   const { socket } = incoming;
@@ -345,15 +365,18 @@ export async function answer(
   // HTTP allows a body here, but it is not used.
   if (incoming.method !== "POST") incoming.resume();
   else await pollSockets();
-  const reply = await replyTo(incoming, aborter.signal, options);
+  const ends: (() => void)[] = [];
+  const meter = (release: () => void) => void ends.push(release, exempt?.() ?? (() => {}));
+  const reply = await replyTo(incoming, { signal: aborter.signal, meter }, options);
   try {
     await send(reply, incoming, response, aborter.signal);
   } catch (error) {
     // The headers were already sent, so the client can only see that the body is incomplete.
-    if (!aborter.signal.aborted) options.onError(incoming.url ?? "", error);
+    if (!aborter.signal.aborted) options.onError(incoming.url?.split("?")[0] ?? "", error); // a query may hold a token
     response.destroy();
   } finally {
     socket.off("close", gone);
+    for (const end of ends) end();
   }
 }
 
@@ -408,7 +431,7 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
       const { socket } = incoming;
       connections.begin(socket);
       response.once("close", () => connections.end(socket));
-      void answer(incoming, response, options);
+      void answer(incoming, response, options, () => connections.exempt(socket));
     },
   );
   server.on("connection", (socket) => {

@@ -47,6 +47,34 @@ test("read() finds the leader from a standby that names it, from one that knows 
   assert.equal(masters.at(2).dials, 2);
 });
 
+test("the first request travels with the login, and the next client begins at the leader", async () => {
+  const masters = cluster();
+  masters.leader = masters.at(2);
+  masters.clusters = new Map();
+  const patient = { hedgeMs: 60_000, stallMs: 60_000, budgetMs: 120_000 };
+  await masters.client(patient).status("/big");
+  const leader = masters.at(2);
+  const before = leader.receivedCount(FRAME.request);
+  leader.isMute = true;
+  const client = masters.client(patient);
+  const read = client.read("/big", { suffix: 5 });
+  // No WELCOME ever comes.
+  await until(() => leader.receivedCount(FRAME.request) === before + 1);
+  assert.equal(masters.at(0).dials, 1);
+  client.close();
+  await assert.rejects(read, failsWith("CANCELLED"));
+});
+
+test("a master that is silent over HTTP is left for the leader, long before the timeout", async () => {
+  const masters = cluster();
+  masters.leader = masters.at(1);
+  masters.at(0).isMute = true;
+  masters.fetch = () => new Promise(() => {});
+  const client = masters.client({ stallMs: 600_000, budgetMs: 60_000 });
+  assert.ok(BIG.subarray(-5).equals(await client.read("/big", { suffix: 5 })));
+  client.close();
+});
+
 test("read() goes on at its byte when the leader dies, as often as it does", async () => {
   const masters = cluster();
   let frames = 0;
@@ -310,7 +338,7 @@ test("respond() answers ranges, conditions and failures as HTTP has it", async (
   assert.deepEqual(await ask({ range: "bytes=-3" }), [206, "789", "bytes 7-9/10"]);
   assert.deepEqual(await ask({ range: "bytes=5-99" }), [206, "56789", "bytes 5-9/10"]);
   assert.deepEqual(await ask({ range: "bytes=10-" }), [416, "", "bytes */10"]);
-  assert.deepEqual(await ask({ range: "bytes=1-2,4-5" }), [200, "0123456789", null]);
+  assert.match(String(await ask({ range: "bytes=1-2,4-5" })), /^206,.*\n12\r.*\n45\r/s);
   assert.deepEqual(await ask({ "if-none-match": '"10"' }), [304, "", null]);
   assert.deepEqual(await ask({ range: "bytes=0-0", "if-range": '"no"' }), [
     200,

@@ -4,6 +4,9 @@
  * A call ends within its time limit, and all returned data is verified. After a change of leader,
  * or when a connection breaks or is damaged, a read continues at the same byte of the same file. If
  * the file has changed, it fails with ABORTED.
+ *
+ * Until it has a WebSocket, a client sends single reads by HTTP. If that fails, it alternates
+ * between the two. Long ranges come from the workers, where those can be reached.
  * @module
  */
 import { type Crc, FRAME, type Frame } from "../../src/edge/frame.ts";
@@ -11,13 +14,16 @@ import type {
   EdgeListing,
   EdgeRequest,
   EdgeStatus,
-  Moved,
+  Place,
   Range,
-  Welcome,
+  ReadHead,
 } from "../../src/edge/words.ts";
 import { crcInTypeScript, crcOfModule } from "./crc.ts";
 import { EdgeError, unavailable } from "./edge_error.ts";
+import { type Fetch, HttpTransport } from "./http_transport.ts";
+import { KnownCluster } from "./known_cluster.ts";
 import { type Patience, patienceOf } from "./patience.ts";
+import { type Head, type ReadOptions, ResumableRead } from "./resumable_read.ts";
 import { documentOf, failureOf, Session, type Socket } from "./session.ts";
 
 export type ClientOptions = {
@@ -35,38 +41,42 @@ export type ClientOptions = {
   readonly frameBytes?: number;
   /** False: connect only to `masters`, not to others that they name. */
   readonly follow?: boolean;
+  /** False: use the WebSocket alone. */
+  readonly http?: boolean;
+  /** False: never read from workers. Default: as `follow`. */
+  readonly direct?: boolean;
 };
 
-/** The parts that differ between runtimes. */
+/** The parts that differ between runtimes, and what the clients of an isolate share. */
 export type Runtime = {
-  readonly dial: (url: string) => Socket | Promise<Socket>;
+  readonly dial: (url: string) => Socket;
+  /** Left out: there is no HTTP. */
+  readonly fetch?: Fetch;
+  readonly clusters?: Map<string, KnownCluster>;
+  /** The kernel, once a client has loaded it. */
+  crc?: Crc;
   readonly windowBytes: number;
   readonly frameBytes?: number | undefined;
   /** Null: checksums are computed in TypeScript. */
   readonly kernel: () => Promise<WebAssembly.Module | null>;
 };
 
-export type ReadOptions = {
-  readonly offset?: number;
-  readonly length?: number;
-  /** Fail with ABORTED unless the file has this ETag. */
-  readonly etag?: string;
-  readonly signal?: AbortSignal;
-};
-
 export type Opened = {
   readonly status: EdgeStatus;
   readonly offset: number;
   readonly length: number;
+  /** If asked for, by lower-case name. Metadata begins with `x-amz-meta-`. */
+  readonly headers?: Readonly<Record<string, string>>;
   /** A byte stream, which can also be read into the reader's own memory (`mode: "byob"`). */
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>>;
 };
 
-type Head = Omit<Opened, "body">;
-
 const RETRIED = /^(UNAVAILABLE|RESOURCE_EXHAUSTED)$/;
 const RANGES_MAX = 1024;
 const TOO_SHORT = "Answer too short";
+/** More calls at once share the WebSocket, instead of taking a connection each. */
+const HTTP_CALLS_MAX = 16;
+const CLUSTERS_MAX = 100;
 
 /** An action on a connection to the leader. It is retried within the limits of `patience`. */
 type Work<T> = (session: Session, patience: Patience) => Promise<T>;
@@ -78,9 +88,12 @@ export class RockpoolClient {
   readonly #runtime: Runtime;
   readonly #windowBytes: number;
   readonly #hedgeMs: number;
-  readonly #masters: string[];
+  readonly #stallMs: number;
+  readonly #cluster: KnownCluster;
+  readonly #http: HttpTransport | undefined;
   /** The fastest CRC-32C available so far. */
-  crc: Crc = crcInTypeScript;
+  crc: Crc;
+  /** Where the WebSocket goes. */
   #leader: string | undefined;
   #term = 0;
   /** The connection to the last known leader. */
@@ -95,18 +108,43 @@ export class RockpoolClient {
     this.#runtime = runtime;
     this.#windowBytes = options.windowBytes ?? runtime.windowBytes;
     this.#hedgeMs = options.hedgeMs ?? 250;
-    this.#masters = [options.masters].flat().map((master) => this.#url(master));
+    this.#stallMs = options.stallMs ?? 3000;
+    const { masters, token, follow = true, http = true } = options;
+    const { fetch, clusters } = runtime;
+    const key = `${follow} ${masters}`;
+    const cluster = clusters?.get(key) ?? new KnownCluster([masters].flat(), follow);
+    if (clusters && clusters.size < CLUSTERS_MAX) clusters.set(key, cluster);
+    this.#cluster = cluster;
+    const crc: Crc = (bytes, seed) => this.crc(bytes, seed);
+    const times = { hedgeMs: this.#hedgeMs, stallMs: this.#stallMs };
+    if (fetch && http) this.#http = new HttpTransport({ fetch, cluster, crc, token, ...times });
+    this.crc = runtime.crc ?? crcInTypeScript;
     // Compiles the kernel while the first connection is made.
-    runtime
-      .kernel()
-      .then(async (module) => {
-        if (module) this.crc = await crcOfModule(module);
-      })
-      .catch(() => {}); // not available: TypeScript computes the same, but more slowly
+    if (!runtime.crc)
+      runtime
+        .kernel()
+        .then(async (module) => {
+          if (module) this.crc = runtime.crc = await crcOfModule(module);
+        })
+        .catch(() => {}); // not available: TypeScript computes the same, but more slowly
   }
 
-  status(path: string, signal?: AbortSignal): Promise<EdgeStatus> {
-    return this.call({ op: "status", path }, signal);
+  async status(path: string, signal?: AbortSignal): Promise<EdgeStatus> {
+    const patience = this.patience(signal);
+    try {
+      for (let tries = 0; ; tries++)
+        try {
+          let status: EdgeStatus | Uint8Array | undefined;
+          // Read to its end, so that the connection is kept.
+          for await (status of this.#ask<EdgeStatus>({ op: "status", path }, tries, patience));
+          if (status) return status as EdgeStatus; // no data follows a status
+          throw unavailable(TOO_SHORT);
+        } catch (error) {
+          await this.#pause(error, patience);
+        }
+    } finally {
+      patience.end();
+    }
   }
 
   /** The children of a directory, sorted by name. They are fetched while they are read. */
@@ -217,9 +255,9 @@ export class RockpoolClient {
   async retried<T>(work: Work<T>, signal?: AbortSignal, kept?: Patience): Promise<T> {
     const patience = kept ?? this.patience(signal);
     try {
-      for (;;)
+      for (let tries = 0; ; tries++)
         try {
-          return await work(await this.#connect(patience), patience);
+          return await work(await this.#connect(patience, tries === 0), patience);
         } catch (error) {
           await this.#pause(error, patience);
         }
@@ -241,14 +279,50 @@ export class RockpoolClient {
   close(): void {
     this.#closed = new EdgeError("CANCELLED", "Client closed");
     for (const one of this.#begun) one.fail(this.#closed);
+    for (const request of this.#http?.running ?? []) request.abort(this.#closed);
   }
 
-  /** Returns a connection to the leader. */
-  async #connect({ signal, gone }: Patience): Promise<Session> {
+  /**
+   * Returns a connection to the leader.
+   * @param isEarly returns the first one that is being tried, so that a request joins its login
+   */
+  async #connect({ signal, gone }: Patience, isEarly = false): Promise<Session> {
     signal.throwIfAborted();
     if (this.#closed) throw this.#closed;
     if (this.#session && !this.#session.failure) return this.#session;
-    return Promise.race([gone, this.#search()]);
+    const search = this.#search();
+    const early = isEarly && this.#begun.find(({ failure }) => !failure);
+    if (!early) return Promise.race([gone, search]);
+    search.catch(() => {}); // the connection reports it
+    return early;
+  }
+
+  /** Sends a request by HTTP or WebSocket. Yields its result, and then its data. */
+  async *#ask<T>(request: object, tries: number, patience: Patience) {
+    const http = this.#http;
+    const cluster = this.#cluster;
+    const url = cluster.leader ?? cluster.masters[(tries >> 1) % cluster.masters.length];
+    const hasSession = this.#closed || (this.#session && !this.#session.failure);
+    const isFree = http && http.running.size < HTTP_CALLS_MAX && url && !cluster.isAvoided(url);
+    if (isFree && !hasSession && tries % 2 === 0) {
+      this.counts.connects ||= 1;
+      const findLeader = () => this.#connect(patience).then(() => this.#leader);
+      return yield* http.call<T>(url, request, patience.signal, findLeader);
+    }
+    const session = await this.#connect(patience, tries < (http ? 2 : 1));
+    let at = 0;
+    for await (const frame of session.frames(request, this.#windowBytes, patience)) {
+      const { type, argument, payload } = frame;
+      if (type !== FRAME.data) {
+        const result = documentOf<T & { readonly offset: number }>(frame);
+        at = result.offset;
+        yield result;
+      } else if (payload.length > 0) {
+        if (argument !== at % 2 ** 32) throw unavailable("A frame is lost");
+        at += payload.length;
+        yield payload;
+      }
+    }
   }
 
   /** All callers share one search. */
@@ -259,67 +333,30 @@ export class RockpoolClient {
     return this.#probing;
   }
 
-  /** Waits before the next try. @throws the error when there is no further try */
-  async #pause(error: unknown, patience: Patience): Promise<void> {
+  /**
+   * Waits before the next try. @throws the error when there is no further try
+   * @param hasBegun a download that has begun waits for an overloaded master
+   */
+  async #pause(error: unknown, patience: Patience, hasBegun = false): Promise<void> {
     const isHopeless = !(error instanceof EdgeError) || !RETRIED.test(error.status);
-    if (isHopeless || patience.signal.aborted) throw error;
+    if (isHopeless || (error.isFinal && !hasBegun) || patience.signal.aborted) throw error;
     this.counts.retries++;
     if (/damaged$/.test(error.message)) this.counts.damaged++;
     await patience.pause(error);
   }
 
-  /** Yields a description of the read first, and then the bytes. */
-  async *#read(
-    path: string,
-    { offset = 0, length, etag }: ReadOptions,
-    patience: Patience,
-  ): AsyncGenerator<Head | Uint8Array, void, undefined> {
-    let at = offset;
-    /** -1 while it is unknown. */
-    let end = -1;
-    let same = etag;
-    try {
-      for (;;)
-        try {
-          const session = await this.#connect(patience);
-          const rest = end < 0 ? length : end - at;
-          // Undefined fields are not sent.
-          const request = { op: "read", path, offset: at, length: rest, etag: same };
-          for await (const frame of session.frames(request, this.#windowBytes, patience)) {
-            let item: Head | Uint8Array = frame.payload;
-            if (frame.type === FRAME.data) {
-              if (item.length === 0) continue;
-              if (frame.argument !== at % 2 ** 32 || item.length > end - at)
-                throw unavailable("A frame is lost");
-              at += item.length;
-            } else if (end < 0) {
-              item = documentOf<Head>(frame);
-              at = item.offset;
-              end = at + item.length;
-              same = item.status.etag;
-            } else continue;
-            patience.rest();
-            yield item;
-            patience.wait();
-          }
-          if (at === end) return;
-          throw unavailable(TOO_SHORT);
-        } catch (error) {
-          await this.#pause(error, patience);
-        }
-    } finally {
-      patience.end();
-    }
-  }
-
-  #url(master: string): string {
-    // The scheme of the first address applies to all.
-    const scheme = /^(https|wss):/.test(String(this.#options.masters)) ? "wss" : "ws";
-    const url = new URL(
-      master.includes("://") ? master.replace(/^http/, "ws") : `${scheme}://${master}`,
-    );
-    if (url.pathname === "/") url.pathname = "/edge";
-    return url.href;
+  #read(path: string, options: ReadOptions, patience: Patience) {
+    const { follow = true, direct = follow } = this.#options;
+    const http = this.#http;
+    const block =
+      direct && http?.reachesWorkers
+        ? (place: Place) => (this.#closed ? [] : http.block(place, patience.signal))
+        : undefined;
+    return new ResumableRead(path, options, {
+      ask: (request, failures) => this.#ask<ReadHead>(request, failures, patience),
+      block,
+      pause: (error, hasBegun) => this.#pause(error, patience, hasBegun),
+    }).run(patience);
   }
 
   /**
@@ -329,12 +366,15 @@ export class RockpoolClient {
    */
   #probe(silent?: Session): Promise<Session> {
     const { frameBytes = this.#runtime.frameBytes } = this.#options;
-    const { stallMs = 3000, token } = this.#options;
+    const { token } = this.#options;
+    const [stallMs, cluster] = [this.#stallMs, this.#cluster];
+    // A standby passes on those who may not follow it to the leader.
+    const query = `errors=frames${this.#options.follow === false ? "&forward" : ""}`;
     if (this.#session && !silent) {
       // First the named new leader is tried, and the old one last.
       const last = this.#leader;
-      this.#leader = this.#learn(this.#session.moved);
-      this.#masters.sort((a, b) => Number(a === last) - Number(b === last));
+      cluster.leader = cluster.learn(this.#session.moved);
+      cluster.masters.sort((a, b) => Number(a === last) - Number(b === last));
       this.#session = undefined;
     }
     this.counts.connects++;
@@ -356,7 +396,7 @@ export class RockpoolClient {
       const attempt = async (url: string) => {
         let session: Session | undefined;
         try {
-          const socket = await this.#runtime.dial(url);
+          const socket = this.#runtime.dial(`${url}${url.includes("?") ? "&" : "?"}${query}`);
           const crc: Crc = (bytes, seed) => this.crc(bytes, seed);
           session = new Session(socket, { hello: { token, frameBytes }, stallMs, crc });
           this.#begun.push(session);
@@ -365,22 +405,24 @@ export class RockpoolClient {
           if (isOver) return;
           if (silent && welcome.term <= this.#term) throw late;
           this.#term = welcome.term;
-          this.#leader = url;
-          this.#learn(welcome);
+          this.#leader = cluster.leader = url;
+          cluster.learn(welcome);
           end(session);
           resolve(session);
         } catch (error) {
           running.delete(url);
           if (isOver) return;
           const failure = error instanceof EdgeError ? error : unavailable(`${error}`);
-          next(failure, this.#learn(session?.moved));
+          next(failure, cluster.learn(session?.moved));
         }
       };
       const next = (error?: EdgeError, best?: string) => {
         clearTimeout(timer);
-        const isFinal = silent?.failure || (error && !RETRIED.test(error.status));
+        const isFinal =
+          silent?.failure || (error && (error.isFinal || !RETRIED.test(error.status)));
         const url =
-          !isFinal && [best, this.#leader, ...this.#masters].find((one) => one && !tried.has(one));
+          !isFinal &&
+          [best, cluster.leader, ...cluster.masters].find((one) => one && !tried.has(one));
         if (url) {
           tried.add(url);
           running.add(url);
@@ -397,17 +439,6 @@ export class RockpoolClient {
       };
       next();
     });
-  }
-
-  /**
-   * Learns the addresses of the other masters. @returns the leader's address if the client may
-   * follow it
-   */
-  #learn(said: (Welcome & { readonly leader?: null }) | Moved | undefined): string | undefined {
-    if (!said || this.#options.follow === false) return;
-    for (const url of said.masters.map((master) => this.#url(master)))
-      if (!this.#masters.includes(url)) this.#masters.push(url);
-    return said.leader ? this.#url(said.leader) : undefined;
   }
 }
 

@@ -7,11 +7,11 @@
  * stretch is verified. If a worker fails or is too slow, the data is read through the master.
  * @module
  */
-import { ChecksummedChunkReader, type Memory } from "../../src/edge/stretches.ts";
 import type { EdgePlaces, EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
-import { type Patience, patienceOf } from "./patience.ts";
+import { patienceOf } from "./patience.ts";
+import { stretches } from "./stretch_body.ts";
 
 const STALL_MS = 3000;
 /** Answers for the old path of a moved file: nothing is there, or something else. */
@@ -26,64 +26,6 @@ export type DirectOptions = {
   /** A worker that is silent for this long is given up. */
   readonly stallMs?: number;
 };
-
-/**
- * Reads into the given memory.
- * @returns the filled memory, perhaps as a new object; empty at the end
- */
-type Fill = (room: Memory) => Promise<Memory>;
-
-/** Reads directly into the memory if the runtime supports that. Otherwise the data is copied. */
-function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel(): Promise<void> } {
-  try {
-    const reader = body.getReader({ mode: "byob" });
-    const fill: Fill = async (room) => {
-      const { value } = await reader.read(room);
-      return value ?? new Uint8Array(0);
-    };
-    return { fill, cancel: () => reader.cancel() };
-  } catch {
-    // It is no byte stream.
-  }
-  const reader = body.getReader();
-  let kept: Memory = new Uint8Array(0);
-  const fill: Fill = async (room) => {
-    for (let isDone = false; kept.length === 0 && !isDone; ) {
-      const read = await reader.read();
-      isDone = read.done;
-      kept = read.value ?? kept;
-    }
-    const some = kept.subarray(0, room.length);
-    kept = kept.subarray(some.length);
-    room.set(some);
-    return room.subarray(0, some.length);
-  };
-  return { fill, cancel: () => reader.cancel() };
-}
-
-/** Yields the verified stretches of a body. */
-async function* stretches(
-  body: ReadableStream<Memory>,
-  crc: (bytes: Uint8Array) => number,
-  patience: Patience,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const { fill, cancel } = fillFrom(body);
-  const reader = new ChecksummedChunkReader();
-  try {
-    for (;;) {
-      patience.wait();
-      const filled = await Promise.race([patience.gone, fill(reader.room())]);
-      patience.rest();
-      if (filled.length === 0) return;
-      const stretch = reader.arrived(filled);
-      if (stretch === null) continue;
-      if (crc(stretch.bytes) !== stretch.crc) throw new EdgeError("DATA_LOSS", "Bytes are damaged");
-      yield stretch.bytes;
-    }
-  } finally {
-    cancel().catch(() => {}); // it may have failed before
-  }
-}
 
 /** Reads one whole file, and remembers which workers cannot be reached. */
 class DirectRead {
@@ -182,7 +124,7 @@ class DirectRead {
     let done = 0;
     let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
     try {
-      const range = { offset, length, etag, ...(signal && { signal }) };
+      const range = { offset, length, etag, signal, direct: false };
       reader = (await this.#client.stream(path, range)).getReader();
       for (;;) {
         const { value } = await reader.read();

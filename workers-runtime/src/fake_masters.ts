@@ -6,13 +6,14 @@
 
 import { MemoryFiles } from "../../src/edge/edge_fixture.ts";
 import { CLOSE } from "../../src/edge/frame.ts";
+import { MemoryBudget } from "../../src/edge/memory_budget.ts";
 import { EDGE_LIMITS, type EdgeChange, type EdgeWire, edgeCounters } from "../../src/edge/ports.ts";
 import { EdgeSession } from "../../src/edge/session.ts";
 import { identify, parseTokens } from "../../src/edge/tokens.ts";
 import { Watches } from "../../src/edge/watches.ts";
 import { CrcJoiner } from "../../src/kernels/crc_combine.ts";
 import { crc32c } from "../../src/kernels/fallback.ts";
-import { type ClientOptions, RockpoolClient } from "./client.ts";
+import { type ClientOptions, RockpoolClient, type Runtime } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import type { Socket } from "./session.ts";
 
@@ -139,8 +140,7 @@ export class FakeMaster {
       limits: EDGE_LIMITS,
       admit: (token) => identify(token, RULES, 0),
       isValid: () => true,
-      release: () => {},
-      reads: { take: () => true, give: () => {} },
+      memory: new MemoryBudget(1 << 29),
       nowMs: () => 0,
       onEvent: () => {},
       crc: crc32c,
@@ -200,6 +200,9 @@ export class FakeMasters {
   readonly files: MemoryFiles;
   leader: FakeMaster | null;
   term = 1;
+  /** For the runtime of further clients. */
+  clusters: Runtime["clusters"];
+  fetch: Runtime["fetch"];
 
   constructor(count: number, files: MemoryFiles) {
     this.files = files;
@@ -226,12 +229,14 @@ export class FakeMasters {
         windowBytes: 1 << 20,
         kernel: async () => null,
         dial: (url) => this.dial(url),
+        ...(this.clusters && { clusters: this.clusters }),
+        ...(this.fetch && { fetch: this.fetch }),
       },
     );
   }
 
   dial(url: string): Socket {
-    const found = this.masters.find(({ address }) => url === `ws://${address}/edge`);
+    const found = this.masters.find(({ address }) => url.split("?")[0] === `ws://${address}/edge`);
     if (found === undefined) throw new Error(`Nobody is at ${url}`);
     // It has the parts of a WebSocket that the client uses.
     return found.dial() as unknown as Socket;

@@ -9,7 +9,7 @@
  */
 import { dial, frameBytes, windowBytes } from "#socket";
 import { kernel } from "#wasm";
-import { type ClientOptions, RockpoolClient } from "./client.ts";
+import { type ClientOptions, RockpoolClient, type Runtime } from "./client.ts";
 
 // biome-ignore-start lint/performance/noBarrelFile: this file is the package's entry
 export type {
@@ -18,16 +18,35 @@ export type {
   EdgeStatus,
   Range,
 } from "../../src/edge/words.ts";
-export type { ClientOptions, Opened, ReadOptions, RockpoolClient } from "./client.ts";
+export {
+  type OpenFileOptions,
+  openFile,
+  type RandomAccessFile,
+  type ZarrStore,
+  zarrStore,
+} from "./adapters.ts";
+export type { ClientOptions, Opened, RockpoolClient } from "./client.ts";
 export { type DirectCounts, type DirectOptions, readDirect } from "./direct.ts";
 export { EdgeError } from "./edge_error.ts";
 export { PageCache, type PageCacheOptions } from "./page_cache.ts";
 export { type RespondOptions, respond } from "./response.ts";
+export type { ReadOptions } from "./resumable_read.ts";
+export { type SignOptions, signToken, signUrl, type TokenOptions } from "./sign.ts";
 export { watch } from "./watch.ts";
-export { remove, rename, type WriteOptions, writeFile } from "./write.ts";
+export { remove, rename, type WriteFileOptions, type WriteOptions, writeFile } from "./write.ts";
+
 // biome-ignore-end lint/performance/noBarrelFile: as above
+
+const runtime: Runtime = {
+  dial,
+  windowBytes,
+  frameBytes,
+  kernel,
+  fetch: (url, init) => fetch(url, init),
+  clusters: new Map(),
+};
 
 /** Creates a client. It connects on the first request. */
 export function connect(options: ClientOptions): RockpoolClient {
-  return new RockpoolClient(options, { dial, windowBytes, frameBytes, kernel });
+  return new RockpoolClient(options, runtime);
 }

@@ -20,7 +20,11 @@ export type Patience = ReturnType<typeof patienceOf>;
  * The time starts at once. Call `end` when the work is done.
  * @param onOverdue called at each check that finds no progress since the last one
  */
-export function patienceOf(budgetMs: number, given?: AbortSignal, onOverdue?: () => void) {
+export function patienceOf(
+  budgetMs: number,
+  given?: AbortSignal,
+  onOverdue?: (waitedMs: number) => void,
+) {
   const aborter = new AbortController();
   const { signal } = aborter;
   /** Rejects when the signal fires. */
@@ -39,7 +43,7 @@ export function patienceOf(budgetMs: number, given?: AbortSignal, onOverdue?: ()
     const leftMs = endMs - performance.now();
     timer = leftMs < Infinity ? setTimeout(look, Math.min(leftMs, LOOK_MS)) : undefined;
     if (leftMs <= 0) abort(failure ?? unavailable(`Nothing for ${budgetMs} ms`));
-    else if (budgetMs - leftMs > LOOK_MS) onOverdue?.();
+    else if (budgetMs - leftMs > LOOK_MS) onOverdue?.(budgetMs - leftMs);
   };
   /** Starts to wait, with the full time limit. */
   const wait = () => {

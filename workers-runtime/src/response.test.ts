@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterOf } from "./fake_masters.ts";
+import { RockpoolError } from "../../src/common/errors.ts";
+import { clusterOf, until } from "./fake_masters.ts";
 import { respond } from "./response.ts";
 
 const PATH = "/a.txt";
@@ -65,20 +66,78 @@ test("If-Unmodified-Since refuses a newer file, unless If-Match names it", async
   client.close();
 });
 
-test("a file that is replaced between the look and the read is looked at again, once", async () => {
+test("a file that turns out to be replaced in its store is looked at again, once", async () => {
   const { masters, ask, client } = files();
-  const status = masters.files.status.bind(masters.files);
+  const open = masters.files.open.bind(masters.files);
   let texts = ["another text"];
-  masters.files.status = async (user, path) => {
-    const old = await status(user, path);
+  masters.files.open = async (user, path) => {
     const text = texts.shift();
-    if (text !== undefined) masters.files.files.set(PATH, Buffer.from(text));
-    return old;
+    if (text === undefined) return open(user, path);
+    masters.files.files.set(PATH, Buffer.from(text));
+    throw new RockpoolError("ABORTED", `${path} was changed`);
   };
   const response = await ask({ range: "bytes=0-6" });
   assert.deepEqual([response.status, await response.text()], [206, "another"]);
   assert.equal(response.headers.get("content-range"), "bytes 0-6/12");
   texts = ["again", "and again"];
   assert.equal((await ask({ range: "bytes=0-6" })).status, 502);
+  client.close();
+});
+
+test("directories have an index page, errors have a page, and neither tells a path", async () => {
+  const pages = { "/s/index.html": "home", "/s/404.html": "lost" };
+  const masters = clusterOf(
+    Object.fromEntries(Object.entries(pages).map(([path, text]) => [path, Buffer.from(text)])),
+  );
+  const client = masters.client();
+  let ends = 0;
+  const ask = async (path: string, notFound = "/s/404.html") => {
+    const options = { index: "index.html", notFound, onEnd: () => void ends++ };
+    const request = new Request(`http://x${path}`, { headers: { "if-none-match": '"x"' } });
+    const response = await respond(client, request, `/s${path}`, options);
+    return [response.status, await response.text(), response.headers.has("etag")];
+  };
+  assert.deepEqual(await ask("/"), [200, "home", true]);
+  assert.deepEqual(await ask("/none"), [404, "lost", false]);
+  assert.deepEqual(await ask("/none", "/s/no-page"), [404, "Not found\n", false]);
+  masters.files.failure = new RockpoolError("PERMISSION_DENIED", "/s belongs to ann");
+  assert.deepEqual(await ask("/"), [403, "Forbidden\n", false]);
+  await until(() => ends === 4);
+  client.close();
+});
+
+test("only the given origins may read answers, also errors", async () => {
+  const { client } = files();
+  const allowed = async (origin: string, method: string, path = PATH) => {
+    const request = new Request("http://x/", { method, headers: { origin } });
+    const { status, headers } = await respond(client, request, path, { origins: ["https://a"] });
+    assert.equal(headers.get("vary"), "Origin");
+    return [status, headers.get("access-control-allow-origin")];
+  };
+  assert.deepEqual(await allowed("https://a", "OPTIONS"), [204, "https://a"]);
+  assert.deepEqual(await allowed("https://a", "HEAD"), [200, "https://a"]);
+  assert.deepEqual(await allowed("https://a", "GET", "/none"), [404, "https://a"]);
+  assert.deepEqual(await allowed("https://b", "HEAD"), [200, null]);
+  client.close();
+});
+
+test("stored headers are sent, except metadata and what no header can hold", async () => {
+  const { masters, ask, client } = files();
+  masters.files.headers.set(PATH, {
+    ...{ "content-type": "text/x-own", "content-encoding": "gzip", "cache-control": "no-store" },
+    ...{ "content-language": "a\r\nb", "x-amz-meta-owner": "ann" },
+  });
+  const { status, headers } = await ask({ range: "bytes=0-1,3-4" });
+  assert.equal(status, 200, "encoded parts could not be decoded");
+  assert.deepEqual(
+    [
+      "content-type",
+      "content-encoding",
+      "cache-control",
+      "content-language",
+      "x-amz-meta-owner",
+    ].map((name) => headers.get(name)),
+    ["text/x-own", "gzip", "public, max-age=60", null, null],
+  );
   client.close();
 });

@@ -1,127 +1,187 @@
 /**
- * Answers HTTP requests with files: ranges, ETags, content types, and statuses for errors.
+ * Answers HTTP requests with files, as a web server does: conditions, ranges, stored headers, CORS,
+ * and index and error pages. The rules are in `src/edge/http_rules.ts`. The master applies them, too,
+ * so that the first request brings the right bytes.
  * @module
  */
-import type { EdgeStatus } from "../../src/edge/words.ts";
-import type { RockpoolClient } from "./client.ts";
+import {
+  answerOf,
+  EXPOSED_HEADERS,
+  HTTP_STATUSES,
+  headersOf,
+  planOf,
+  preflightHeaders,
+  type Span,
+  selectionOf,
+} from "../../src/edge/http_rules.ts";
+import type { Selection } from "../../src/edge/words.ts";
+import type { Opened, RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
-import { withLength } from "./sized_stream.ts";
-import { statusToRead } from "./status_to_read.ts";
+import { bodyStream } from "./response_body.ts";
 
 export type RespondOptions = {
-  /** The `Cache-Control` header for successful answers. */
+  /** The `Cache-Control` header for successful answers, instead of a stored one. */
   readonly cacheControl?: string;
-  /** Default: from the extension of the file's name. */
+  /** The same for files that have no stored one. */
+  readonly defaultCacheControl?: string;
+  /** Default: the stored type, or one by the extension of the file's name. */
   readonly contentType?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Origins whose pages may read the answer; "*" for all. */
+  readonly origins?: readonly string[];
+  /** The file that stands for a directory, such as "index.html". */
+  readonly index?: string;
+  /** Path of the page that is sent with 404. */
+  readonly notFound?: string;
+  /** Gets failures of the cluster. Visitors see only the status. */
+  readonly onError?: (error: EdgeError) => void;
+  /** Called once the answer needs the client no more, which may then be closed. */
+  readonly onEnd?: () => void;
 };
 
-const TYPES = Object.fromEntries(
-  "html:text/html css:text/css txt:text/plain md:text/markdown csv:text/csv js:text/javascript mjs:text/javascript json:application/json wasm:application/wasm pdf:application/pdf zip:application/zip xml:application/xml svg:image/svg+xml png:image/png jpg:image/jpeg jpeg:image/jpeg gif:image/gif webp:image/webp avif:image/avif ico:image/x-icon mp4:video/mp4 webm:video/webm mp3:audio/mpeg woff2:font/woff2"
-    .split(" ")
-    .map((pair) => pair.split(":")),
-) as Record<string, string>; // pairs of an extension and a type
-
-const STATUSES: Readonly<Record<string, number>> = {
-  NOT_FOUND: 404,
-  INVALID_ARGUMENT: 400,
-  FAILED_PRECONDITION: 404,
-  PERMISSION_DENIED: 403,
-  UNAUTHENTICATED: 403,
-  UNAVAILABLE: 503,
-  RESOURCE_EXHAUSTED: 503,
+/** An answer whose body has yet to be sent. */
+type Draft = {
+  readonly code: number;
+  readonly headers: Record<string, string>;
+  readonly text?: string;
+  readonly parts?: Parameters<typeof bodyStream>[0]["parts"];
+  /** The one part that is open already. */
+  readonly opened?: ReadableStream;
 };
 
-function typeOf(name: string): string {
-  const type = TYPES[name.slice(name.lastIndexOf(".") + 1).toLowerCase()];
-  const isText = type !== undefined && /^text|json|xml|javascript/.test(type);
-  return `${type ?? "application/octet-stream"}${isText ? "; charset=utf-8" : ""}`;
+type Visit = {
+  readonly client: RockpoolClient;
+  readonly request: Request;
+  readonly options: RespondOptions;
+};
+
+const hasStatus = (error: unknown, ...statuses: string[]): error is EdgeError =>
+  error instanceof EdgeError && statuses.includes(error.status);
+
+const plain = (code: number, text: string, headers = {}): Draft => ({
+  ...{ code, text: `${text}\n` },
+  headers: { "content-type": "text/plain; charset=utf-8", ...headers },
+});
+
+function described(head: Parameters<typeof headersOf>[0], options: RespondOptions) {
+  const { contentType, cacheControl, defaultCacheControl } = options;
+  return {
+    ...(defaultCacheControl && { "cache-control": defaultCacheControl }),
+    ...headersOf(head),
+    ...(contentType && { "content-type": contentType }),
+    ...Object.fromEntries(new Headers(options.headers)),
+    ...(cacheControl !== undefined && { "cache-control": cacheControl }),
+  };
 }
 
-/**
- * The first and last byte. Null when the range is outside of the file; undefined when the header is
- * no single range.
- */
-function rangeOf(
-  header: string,
-  lengthBytes: number,
-): readonly [number, number] | null | undefined {
-  const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header) ?? [];
-  if (first === undefined || last === undefined || first + last === "") return undefined;
-  const start = first === "" ? Math.max(0, lengthBytes - Number(last)) : Number(first);
-  const end =
-    first === "" || last === "" ? lengthBytes - 1 : Math.min(Number(last), lengthBytes - 1);
-  return start <= end ? [start, end] : null;
+/** Answers without a body need only the status, and so no permission to read. */
+async function withoutBody({ client, request, options }: Visit, path: string, select: Selection) {
+  const status = await client.status(path, request.signal);
+  const isFile = !status.isDirectory && status.isCompleted;
+  if (!isFile || planOf(select, status).spans.length > 0) return null;
+  return answerOf(select, status, described({ status }, options));
 }
 
-function headersOf(status: EdgeStatus, options: RespondOptions): Headers {
-  const headers = new Headers({
-    "content-type": options.contentType ?? typeOf(status.name),
-    "accept-ranges": "bytes",
-    etag: status.etag,
-    "last-modified": new Date(status.modifiedMs).toUTCString(),
-    "x-content-type-options": "nosniff",
-    ...options.headers,
-  });
-  if (options.cacheControl !== undefined) headers.set("cache-control", options.cacheControl);
-  return headers;
-}
-
-/** True when the header lists the file's ETag. */
-const names = (header: string, { etag }: EdgeStatus) =>
-  header === "*" || header.split(",").some((one) => one.trim() === etag);
-
-/** Whether the request asks for another version. A date counts only without an ETag. */
-function isOtherVersion(headers: Headers, status: EdgeStatus): boolean {
-  const wanted = headers.get("if-match");
-  if (wanted !== null) return !names(wanted, status);
-  // Dates have whole seconds. A missing or invalid one is NaN.
-  return status.modifiedMs >= Date.parse(headers.get("if-unmodified-since") ?? "") + 1000;
-}
-
-/**
- * Answers a request with conditions or ranges. It reads the file's status first, which costs one
- * more round trip.
- */
-async function answered(
-  client: RockpoolClient,
-  { method, headers, signal }: Request,
-  path: string,
-  options: RespondOptions,
-): Promise<Response> {
-  const status = await statusToRead(client, path, signal);
-  if (status.isDirectory) throw new EdgeError("NOT_FOUND", `${path} is a directory`);
-  if (!status.isCompleted) throw new EdgeError("FAILED_PRECONDITION", `${path} is being written`);
-  if (isOtherVersion(headers, status)) return new Response(null, { status: 412 });
-  const given = headersOf(status, options);
-  const known = headers.get("if-none-match");
-  // Weak ETags are valid only in this header.
-  if (known !== null && names(known.replaceAll("W/", ""), status))
-    return new Response(null, { status: 304, headers: given });
-  const asked = method === "HEAD" ? null : headers.get("range");
-  const ifRange = headers.get("if-range");
-  const isSame = ifRange === null || ifRange === status.etag;
-  const range = asked !== null && isSame ? rangeOf(asked, status.lengthBytes) : undefined;
-  if (range === null) {
-    given.delete("cache-control");
-    given.set("content-range", `bytes */${status.lengthBytes}`);
-    return new Response(null, { status: 416, headers: given });
+async function fileDraft(visit: Visit, path: string, select: Selection): Promise<Draft> {
+  const { client, request, options } = visit;
+  const { signal } = request;
+  const isWhole = select.method === "GET" && Object.keys(select).length === 1;
+  let first: Opened;
+  try {
+    // Masters that do not know `select` send the status alone.
+    first = await client.open(path, {
+      headers: true,
+      signal,
+      ...(!isWhole && { select, length: 0 }),
+    });
+  } catch (error) {
+    const mayDo = !isWhole && hasStatus(error, "PERMISSION_DENIED");
+    const answer = mayDo ? await withoutBody(visit, path, select) : null;
+    if (answer === null) throw error;
+    return answer;
   }
-  const [first, last] = range ?? [0, status.lengthBytes - 1];
-  const length = last - first + 1;
-  given.set("content-length", `${length}`);
-  if (range !== undefined)
-    given.set("content-range", `bytes ${first}-${last}/${status.lengthBytes}`);
-  const { etag } = status;
-  if (method === "HEAD") return new Response(null, { headers: given });
-  const body = await client.stream(path, { offset: first, length, etag, signal });
-  return new Response(withLength(body, length), {
-    status: range === undefined ? 200 : 206,
-    headers: given,
+  const { status } = first;
+  const open = (span: Span) => client.stream(path, { ...span, etag: status.etag, signal });
+  const { code, headers, body } = answerOf(select, status, described(first, options));
+  const span = body.find((part) => typeof part !== "string");
+  const fits = span?.offset === first.offset && span.length === first.length;
+  if (!fits) await first.body.cancel();
+  if (span === undefined) return { code, headers };
+  const opened = fits ? first.body : await open(span);
+  const parts = body.map((part) =>
+    typeof part === "string" ? part : async () => (part === span ? opened : open(part)),
+  );
+  return { code, headers, parts, opened };
+}
+
+/** Looks once more at a file that was replaced since the masters, or this call, have seen it. */
+function currentDraft(visit: Visit, path: string, select: Selection): Promise<Draft> {
+  return fileDraft(visit, path, select).catch((error: unknown) => {
+    if (hasStatus(error, "ABORTED")) return fileDraft(visit, path, select);
+    throw error;
   });
 }
 
-const CONDITIONS = ["range", "if-match", "if-none-match", "if-unmodified-since"];
+async function pageDraft(visit: Visit, path: string): Promise<Draft> {
+  const { client, request, options } = visit;
+  const select = selectionOf(request.method, (name) => request.headers.get(name));
+  const { index } = options;
+  const { pathname, search } = new URL(request.url);
+  if (index && pathname.endsWith("/"))
+    return currentDraft(visit, `${path.replace(/\/$/, "")}/${index}`, select);
+  try {
+    return await currentDraft(visit, path, select);
+  } catch (error) {
+    const mayBeDirectory = index && hasStatus(error, "FAILED_PRECONDITION");
+    if (!mayBeDirectory || !(await client.status(path, request.signal)).isDirectory) throw error;
+    // Relative, so that no path can name another host.
+    const location = `./${pathname.slice(pathname.lastIndexOf("/") + 1)}/${search}`;
+    return plain(301, "Moved permanently", { location });
+  }
+}
+
+async function errorDraft(visit: Visit, error: EdgeError): Promise<Draft> {
+  const { notFound, onError, headers = {} } = visit.options;
+  const [code, text] = HTTP_STATUSES[error.status] ?? [502, "Bad gateway"];
+  onError?.(error);
+  if (code === 404 && notFound)
+    try {
+      const { method } = visit.request;
+      const page = await currentDraft({ ...visit, options: { headers } }, notFound, { method });
+      for (const name of ["etag", "last-modified", "accept-ranges", "cache-control", "expires"])
+        delete page.headers[name];
+      return { ...page, code };
+    } catch (failure) {
+      if (!(failure instanceof EdgeError)) throw failure;
+    }
+  return plain(code, text, code === 503 ? { "retry-after": "1" } : {});
+}
+
+async function draftOf(visit: Visit, path: string): Promise<Draft> {
+  const { method, headers } = visit.request;
+  const allow = visit.options.origins?.length ? "GET, HEAD, OPTIONS" : "GET, HEAD";
+  if (method === "OPTIONS" && allow.includes(method)) {
+    const allowed = preflightHeaders(headers.get("access-control-request-headers"));
+    return { code: 204, headers: { allow, ...allowed } };
+  }
+  if (method !== "GET" && method !== "HEAD") return plain(405, "Only GET and HEAD", { allow });
+  try {
+    return await pageDraft(visit, path);
+  } catch (error) {
+    if (error instanceof EdgeError) return errorDraft(visit, error);
+    throw error;
+  }
+}
+
+/** Lets pages of these origins read a response, also one from a cache. */
+export function allowOrigin(headers: Headers, request: Request, origins: readonly string[] = []) {
+  if (origins.length === 0) return;
+  const origin = origins.includes("*") ? "*" : request.headers.get("origin");
+  if (origin !== "*") headers.append("vary", "Origin");
+  if (origin === null || !origins.includes(origin)) return;
+  headers.set("access-control-allow-origin", origin);
+  headers.set("access-control-expose-headers", EXPOSED_HEADERS);
+}
 
 /**
  * Answers a GET or HEAD request with a file. Errors of the cluster become HTTP statuses. If the
@@ -133,25 +193,28 @@ export async function respond(
   path: string,
   options: RespondOptions = {},
 ): Promise<Response> {
-  const { method, headers, signal } = request;
-  if (method !== "GET" && method !== "HEAD")
-    return new Response("Only GET and HEAD", { status: 405, headers: { allow: "GET, HEAD" } });
+  const onEnd = (error?: unknown) => {
+    if (error instanceof EdgeError) options.onError?.(error);
+    options.onEnd?.();
+  };
+  let stream: ReadableStream<Uint8Array> | undefined;
   try {
-    if (method === "GET" && !CONDITIONS.some((name) => headers.has(name))) {
-      const { status, length, body } = await client.open(path, { signal });
-      const given = headersOf(status, options);
-      given.set("content-length", `${length}`);
-      return new Response(withLength(body, length), { headers: given });
-    }
-    try {
-      return await answered(client, request, path, options);
-    } catch (error) {
-      if (!(error instanceof EdgeError) || error.status !== "ABORTED") throw error;
-      // The file was replaced between the two requests.
-      return await answered(client, request, path, options);
-    }
-  } catch (error) {
-    if (!(error instanceof EdgeError)) throw error;
-    return new Response(`${error.message}\n`, { status: STATUSES[error.status] ?? 502 });
+    const { code, text, parts, opened, ...draft } = await draftOf(
+      { client, request, options },
+      path,
+    );
+    const headers = new Headers(draft.headers);
+    allowOrigin(headers, request, options.origins);
+    const lengthBytes = Number(headers.get("content-length"));
+    const ended = (error?: unknown) => {
+      if (!opened?.locked) opened?.cancel().catch(() => {}); // the reader has left before its turn
+      onEnd(error);
+    };
+    stream = parts && bodyStream({ parts, lengthBytes, onEnd: ended });
+    // Otherwise workerd would compress stored gzip once more.
+    const init = { status: code, headers, encodeBody: "manual" };
+    return new Response(request.method === "HEAD" ? null : (stream ?? text), init);
+  } finally {
+    if (!stream) onEnd();
   }
 }

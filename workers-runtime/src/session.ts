@@ -1,6 +1,8 @@
 /**
  * One WebSocket to a master, with its requests.
  *
+ * Requests may be sent before the socket is open. They then travel with the login.
+ *
  * Every frame is verified. A damaged one ends the session, since its request cannot be identified.
  * Silence also ends it: if requests wait and the master answers neither them nor a ping.
  * @module
@@ -14,7 +16,7 @@ import {
   PROTOCOL_VERSION,
 } from "../../src/edge/frame.ts";
 import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/edge/words.ts";
-import { EdgeError, unavailable } from "./edge_error.ts";
+import { type EdgeError, errorOf, unavailable } from "./edge_error.ts";
 import type { Patience } from "./patience.ts";
 
 export type SessionOptions = {
@@ -53,6 +55,8 @@ export class Session {
   readonly #stallMs: number;
   readonly #crc: Crc;
   readonly #calls = new Map<number, Call>();
+  /** Frames that wait for the socket to open; undefined afterwards. */
+  #unsent: Uint8Array<ArrayBuffer>[] | undefined = [];
   #lastId = 0;
   #timer: ReturnType<typeof setInterval> | undefined;
   /** Timer ticks since the last received data. */
@@ -71,8 +75,12 @@ export class Session {
     });
     this.welcomed.catch(() => {}); // the waiting code gets the error
     socket.binaryType = "arraybuffer";
-    socket.onopen = () =>
-      this.send(FRAME.hello, 0, 0, bytesOf({ version: PROTOCOL_VERSION, ...hello }));
+    this.send(FRAME.hello, 0, 0, bytesOf({ version: PROTOCOL_VERSION, ...hello }));
+    socket.onopen = () => {
+      const frames = this.#unsent ?? [];
+      this.#unsent = undefined;
+      for (const frame of frames) this.#write(frame);
+    };
     socket.onmessage = ({ data }) => this.#receive(new Uint8Array(data));
     socket.onclose = ({ reason }) => this.#lose(`Connection lost ${reason}`);
     socket.onerror = () => this.#lose("Connection lost");
@@ -86,9 +94,14 @@ export class Session {
     payload: Uint8Array = NOTHING,
     isLast = false,
   ): void {
+    this.#write(encodeFrame({ type, id, argument, isLast }, payload, this.#crc));
+  }
+
+  #write(frame: Uint8Array<ArrayBuffer>): void {
     if (this.failure) return;
     try {
-      this.#socket.send(encodeFrame({ type, id, argument, isLast }, payload, this.#crc));
+      if (this.#unsent) this.#unsent.push(frame);
+      else this.#socket.send(frame);
     } catch (error) {
       // Some sockets are already closed before they report it.
       this.#lose(`${error}`);
@@ -206,6 +219,5 @@ export class Session {
 
 /** The error in an ERROR frame. */
 export function failureOf(frame: Pick<Frame, "payload">): EdgeError {
-  const { status, message, remedy } = documentOf<EdgeFailure>(frame);
-  return new EdgeError(status, message, remedy);
+  return errorOf(documentOf<EdgeFailure>(frame));
 }

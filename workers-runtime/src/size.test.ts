@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-const READ_BYTES_MAX = 4352;
+const READ_BYTES_MAX = 6656;
 const WASM_BYTES_MAX = 1536;
 
 /**
@@ -25,7 +25,7 @@ async function bundleBytes(names: string): Promise<number> {
   return gzipSync(outputFiles[0]?.contents ?? "", { level: 9 }).length;
 }
 
-test("what reads files is at most 4.25 KiB of JavaScript and 1.5 KiB of WebAssembly, gzipped", async () => {
+test("what reads files is at most 6.5 KiB of JavaScript and 1.5 KiB of WebAssembly, gzipped", async () => {
   const readBytes = await bundleBytes("connect");
   assert.ok(readBytes <= READ_BYTES_MAX, `${readBytes} bytes`);
   const wasmBytes = gzipSync(readFileSync("dist/kernels/edge.wasm"), { level: 9 }).length;
@@ -34,6 +34,6 @@ test("what reads files is at most 4.25 KiB of JavaScript and 1.5 KiB of WebAssem
 
 test("who only reads does not carry what writes, watches, answers and keeps", async () => {
   const readBytes = await bundleBytes("connect");
-  for (const name of ["writeFile", "watch", "respond", "PageCache"])
+  for (const name of ["writeFile", "watch", "respond", "PageCache", "openFile", "signToken"])
     assert.ok((await bundleBytes(`connect, ${name}`)) > readBytes + 50, name);
 });

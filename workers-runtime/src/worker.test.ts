@@ -22,6 +22,7 @@ function platform(context: TestContext, variables: Readonly<Record<string, strin
   };
   const globals = {
     caches: { default: cache },
+    fetch: async () => new Response("There is no such page", { status: 404 }),
     WebSocket: function WebSocket(url: string) {
       return masters.dial(url);
     },

@@ -1,23 +1,32 @@
 /**
- * A Worker that serves files of a cluster. Deploy it unchanged, or use it as an example. Variables:
- * `ROCKPOOL_MASTERS` (separated by commas), `ROCKPOOL_ROOT` (the directory to serve),
- * `ROCKPOOL_MAX_AGE` (seconds), and `ROCKPOOL_FOLLOW` ("false": connect only to `ROCKPOOL_MASTERS`,
- * as behind a proxy). Secret: `ROCKPOOL_TOKEN`.
+ * A Worker that serves a directory of a cluster as a site. Deploy it unchanged, or use it as an
+ * example. Its variables are those of {@link Env}.
  *
- * The platform requires that each request makes its own connection, which ends with the answer.
- * Whole files of a few MB are stored in the platform's cache for `ROCKPOOL_MAX_AGE`. The platform
- * also answers range requests from there, unless they ask for a certain version.
+ * The platform requires that each request has its own client, which ends with the answer. Whole
+ * files of a few MB are stored in the platform's cache. The platform also answers range requests
+ * from there, unless they ask for a certain version.
  * @module
  */
-import { connect, type RockpoolClient, respond } from "@rockpool/edge";
-import { sizedStream, withLength } from "./sized_stream.ts";
+import { connect, type EdgeError, respond } from "@rockpool/edge";
+import { allowOrigin } from "./response.ts";
 
 export type Env = {
+  /** Separated by commas. */
   readonly ROCKPOOL_MASTERS: string;
+  /** A secret. */
   readonly ROCKPOOL_TOKEN?: string;
+  /** The directory to serve. */
   readonly ROCKPOOL_ROOT?: string;
+  /** Seconds for which files without a stored `Cache-Control` are cached. */
   readonly ROCKPOOL_MAX_AGE?: string;
+  /** "false": connect only to `ROCKPOOL_MASTERS`, as behind a proxy. */
   readonly ROCKPOOL_FOLLOW?: string;
+  /** Origins whose pages may read the files, separated by commas; "*" for all. */
+  readonly ROCKPOOL_ORIGINS?: string;
+  /** The file that stands for a directory; default: index.html; "": none. */
+  readonly ROCKPOOL_INDEX?: string;
+  /** The page for 404, below the root; default: 404.html; "": none. */
+  readonly ROCKPOOL_NOT_FOUND?: string;
 };
 
 type Context = { waitUntil(work: Promise<unknown>): void };
@@ -31,78 +40,74 @@ const CACHED_BYTES_MAX = 4 * 1024 * 1024;
 /** The cache ignores these conditions, so it would continue a download with another version. */
 const UNKNOWN_TO_CACHE = ["if-range", "if-match", "if-unmodified-since"];
 
-/**
- * The file's path; null when it is outside of the root. @throws URIError for invalid
- * percent-encoding
- */
-function pathOf(url: string, root: string): string | null {
-  const path = decodeURIComponent(new URL(url).pathname);
-  if (path.split("/").includes("..") || path.includes("\0")) return null;
-  return `${root.replace(/\/$/, "")}${path}`;
+const listOf = (text = "") => text.split(/[\s,]+/).filter((item) => item !== "");
+
+/** The path below the root, or the answer for a URL that has none. */
+function pathOf(url: string): string | Response {
+  try {
+    const path = decodeURIComponent(new URL(url).pathname);
+    const isOutside = path.split("/").includes("..") || path.includes("\0");
+    return isOutside ? new Response("Not found\n", { status: 404 }) : path;
+  } catch {
+    return new Response("Bad request\n", { status: 400 }); // invalid percent-encoding
+  }
 }
 
-function clientOf(env: Env): RockpoolClient {
-  return connect({
-    masters: env.ROCKPOOL_MASTERS.split(",")
-      .map((master) => master.trim())
-      .filter((master) => master !== ""),
+/** Visitors see only a status. The operator finds the reason in the Worker's log. */
+function log({ status, message, remedy }: EdgeError): void {
+  if (status !== "NOT_FOUND") console.error(`${status}: ${message}. ${remedy}`);
+}
+
+function fromCluster(request: Request, path: string, env: Env): Promise<Response> {
+  const { ROCKPOOL_INDEX: index = "index.html", ROCKPOOL_NOT_FOUND: page = "404.html" } = env;
+  const root = (env.ROCKPOOL_ROOT ?? "").replace(/\/$/, "");
+  const rockpool = connect({
+    masters: listOf(env.ROCKPOOL_MASTERS),
     follow: env.ROCKPOOL_FOLLOW !== "false",
     ...(env.ROCKPOOL_TOKEN === undefined ? {} : { token: env.ROCKPOOL_TOKEN }),
   });
+  return respond(rockpool, request, root + path, {
+    defaultCacheControl: `public, max-age=${env.ROCKPOOL_MAX_AGE ?? 60}`,
+    origins: listOf(env.ROCKPOOL_ORIGINS),
+    index,
+    notFound: page && `${root}/${page}`,
+    onError: log,
+    onEnd: () => rockpool.close(),
+  });
 }
 
-/** Closes the client after the answer was sent, or when its reader is gone. */
-function closing(response: Response, client: RockpoolClient, context: Context): Response {
-  // An error has a complete text of its own.
-  if (response.body === null || !response.ok) {
-    client.close();
-    return response;
-  }
-  const { readable, writable } = sizedStream(Number(response.headers.get("content-length")));
-  const sent = response.body
-    .pipeTo(writable)
-    .catch(() => {}) // the reader gets the error, or is gone
-    .finally(() => client.close());
-  context.waitUntil(sent);
-  return new Response(readable, response);
-}
+/** The cache would encode a stored encoding once more. */
+const isCacheable = ({ method }: Request, { status, headers }: Response) =>
+  method === "GET" &&
+  status === 200 &&
+  !headers.has("content-encoding") &&
+  Number(headers.get("content-length")) <= CACHED_BYTES_MAX;
 
-/** Stores an answer once it is complete: a cache may keep the start of one that breaks off. */
-async function keepWhole(cache: Cache, request: Request, answer: Response): Promise<void> {
-  const bytes = await answer.arrayBuffer().catch(() => null); // the client gets the error
-  if (bytes !== null) await cache.put(request, new Response(bytes, answer));
+/** Passes an answer on, and stores it once it is complete: a cache may keep one that breaks off. */
+function kept(cache: Cache, request: Request, answer: Response, context: Context): Response {
+  const copy = answer.clone();
+  const headers = new Headers(answer.headers);
+  // One entry serves all origins.
+  for (const name of ["vary", "access-control-allow-origin"]) headers.delete(name);
+  const store = (bytes: ArrayBuffer) => cache.put(request, new Response(bytes, { headers }));
+  context.waitUntil(copy.arrayBuffer().then(store, () => {})); // the visitor gets the error
+  return answer;
 }
 
 // biome-ignore lint/style/noDefaultExport: how the platform finds it
 export default {
   async fetch(request: Request, env: Env, context: Context): Promise<Response> {
-    let path: string | null;
-    try {
-      path = pathOf(request.url, env.ROCKPOOL_ROOT ?? "/");
-    } catch {
-      return new Response("Bad request\n", { status: 400 }); // invalid percent-encoding
-    }
-    if (path === null) return new Response("Not found\n", { status: 404 });
+    const path = pathOf(request.url);
+    if (path instanceof Response) return path;
     const { default: cache } = (globalThis.caches ?? {}) as DefaultCache;
     const isChecked = UNKNOWN_TO_CACHE.some((name) => request.headers.has(name));
-    const kept = isChecked ? undefined : await cache?.match(request);
-    if (kept !== undefined) return kept;
-    const rockpool = clientOf(env);
-    let response: Response;
-    try {
-      const cacheControl = `public, max-age=${env.ROCKPOOL_MAX_AGE ?? 60}`;
-      response = await respond(rockpool, request, path, { cacheControl });
-    } catch (error) {
-      rockpool.close();
-      throw error;
+    const cached = isChecked ? undefined : await cache?.match(request);
+    if (cached !== undefined) {
+      const answer = new Response(cached.body, cached);
+      allowOrigin(answer.headers, request, listOf(env.ROCKPOOL_ORIGINS));
+      return answer;
     }
-    const answer = closing(response, rockpool, context);
-    const lengthBytes = Number(answer.headers.get("content-length"));
-    const isKept =
-      request.method === "GET" && answer.status === 200 && lengthBytes <= CACHED_BYTES_MAX;
-    if (cache === undefined || !isKept) return answer;
-    context.waitUntil(keepWhole(cache, request, answer.clone()));
-    // Cloning drops the length.
-    return new Response(answer.body && withLength(answer.body, lengthBytes), answer);
+    const answer = await fromCluster(request, path, env);
+    return cache && isCacheable(request, answer) ? kept(cache, request, answer, context) : answer;
   },
 };

@@ -1,28 +1,42 @@
 /**
- * Changes files: writes small ones as a whole, removes and renames.
+ * Changes files: writes, removes and renames.
  *
  * Removing, renaming and replacing carry the id of their operation, by which the masters recognise
- * a repeated request, so they are retried. Writing a new file without `overwrite` is sent only once.
- * If the connection breaks, it is unknown whether the file exists, and the call fails with UNKNOWN.
+ * a repeated request, so they are retried. A write from a stream, with `ifMatch`, or without
+ * `overwrite` is sent only once. If its connection breaks, it fails with UNKNOWN.
  * @module
  */
-import { FRAME } from "../../src/edge/frame.ts";
 import type { EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
-import { documentOf } from "./session.ts";
+import { type Source, Upload } from "./upload.ts";
 
 export type WriteOptions = { readonly overwrite?: boolean; readonly signal?: AbortSignal };
 
-type Content = string | ArrayBuffer | ArrayBufferView;
+export type WriteFileOptions = WriteOptions & {
+  /** Replaces only the file with this ETag, or any with "*". Otherwise it fails with ABORTED. */
+  readonly ifMatch?: string;
+  /**
+   * Stored with the file: Content-Type, Cache-Control, Content-Disposition, Content-Encoding,
+   * Content-Language, Expires, and metadata as `x-amz-meta-…`.
+   */
+  readonly headers?: Readonly<Record<string, string>>;
+};
 
-/** The memory of the content. The elements of most typed arrays are longer than a byte. */
-function bytesOf(content: Content): Uint8Array {
+type Content = string | ArrayBuffer | ArrayBufferView | Blob | ReadableStream<Uint8Array>;
+
+/** The elements of most typed arrays are longer than a byte. */
+function sourceOf(content: Content): Source {
+  if (content instanceof ReadableStream) return content;
+  if (content instanceof Blob) return content.stream();
   if (typeof content === "string") return new TextEncoder().encode(content);
   if (content instanceof ArrayBuffer) return new Uint8Array(content);
   if (ArrayBuffer.isView(content))
     return new Uint8Array(content.buffer, content.byteOffset, content.byteLength);
-  throw new EdgeError("INVALID_ARGUMENT", "The content is neither a string nor bytes");
+  throw new EdgeError(
+    "INVALID_ARGUMENT",
+    "The content is neither a string, bytes, a Blob nor a stream",
+  );
 }
 
 const operationOf = () =>
@@ -38,52 +52,44 @@ export async function writeFile(
   client: RockpoolClient,
   path: string,
   content: Content,
-  { overwrite = false, signal }: WriteOptions = {},
+  { overwrite = false, ifMatch, headers: given, signal }: WriteFileOptions = {},
 ): Promise<EdgeStatus> {
-  const bytes = bytesOf(content);
-  const { length } = bytes;
+  const source = sourceOf(content);
+  const length = source instanceof Uint8Array ? source.length : undefined;
+  const headers = given && Object.fromEntries(new Headers(given));
+  const isRepeatable = overwrite && length !== undefined && ifMatch === undefined;
   // The same for every try. Undefined fields are not sent.
-  const operation = overwrite ? operationOf() : undefined;
+  const operation = isRepeatable ? operationOf() : undefined;
+  const request = { op: "write", path, length, overwrite, operation, ifMatch, headers };
   let furthest = 0;
-  return client.retried(async (session, patience) => {
-    const { windowBytes, frameBytes } = await session.welcomed;
-    let credit = windowBytes;
-    let at = 0;
-    let isSent = false;
-    let id = 0;
-    /** A master also sends CREDIT, of 0, while it gets bytes over a slow link. */
-    let creditCount = 0;
-    const pump = () => {
-      while (!isSent && (credit > 0 || length === at)) {
-        const end = Math.min(at + Math.min(frameBytes, credit), length);
-        isSent = end === length;
-        session.send(FRAME.data, id, 0, bytes.subarray(at, end), isSent);
-        credit -= end - at;
-        at = end;
-      }
-    };
-    const begun = (given: number) => {
-      id = given;
-      pump();
-    };
-    const request = { op: "write", path, length, overwrite, operation };
+  const isProgress = (reached: number) => {
+    const isFurther = reached > furthest;
+    if (isFurther) furthest = reached;
+    return isFurther;
+  };
+  const outcome = await client.retried(async (session, patience) => {
+    const welcome = await Promise.race([patience.gone, session.welcomed]);
+    const isPlain = length !== undefined && ifMatch === undefined && !headers;
+    if (!isPlain && !welcome.capabilities.includes("upload"))
+      throw new EdgeError(
+        "UNIMPLEMENTED",
+        "This cluster takes no streams, conditions or headers in a write",
+        "Upgrade it to 0.6.0",
+      );
+    const upload = new Upload(session, welcome, patience);
     try {
-      for await (const frame of session.frames(request, 0, patience, begun)) {
-        if (frame.type === FRAME.reply) return documentOf<EdgeStatus>(frame);
-        credit += frame.argument;
-        pump();
-        const progress = at + ++creditCount;
-        if (progress > furthest) patience.wait();
-        furthest = Math.max(furthest, progress);
-      }
+      return await upload.run(request, source, isProgress);
     } catch (error) {
+      if (upload.failure) return upload.failure;
       const isTooLate = error === patience.signal.reason && !signal?.aborted;
-      if (!overwrite && (error === session.failure || isTooLate))
+      if (!isRepeatable && (error === session.failure || isTooLate))
         throw new EdgeError("UNKNOWN", `Nobody says whether ${path} was written`, "Look for it");
+      if (length === undefined) return { error }; // the stream is used up, so there is no retry
       throw error;
     }
-    throw new EdgeError("INTERNAL", `No answer to writing ${path}`);
   }, signal);
+  if ("error" in outcome) throw outcome.error;
+  return outcome;
 }
 
 export function remove(

@@ -3,10 +3,12 @@
  * connection's user, and data from the workers, through our own client.
  * @module
  */
+import { randomInt } from "node:crypto";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
+import { META } from "../../common/object_headers.ts";
 import { orNull } from "../../common/or_null.ts";
 import { isWithin, parsePath } from "../../common/path.ts";
 import { plainFacts } from "../../common/posix.ts";
@@ -23,7 +25,7 @@ import type {
   EdgePage,
   EdgeWriteOptions,
 } from "../../edge/ports.ts";
-import type { EdgePlaces, EdgeStatus } from "../../edge/words.ts";
+import type { EdgePlaces, EdgeStatus, Place } from "../../edge/words.ts";
 import type { BlockLocation, Call, FileInfo, OperationId } from "../../master/model/api.ts";
 import { hasLeases } from "../../master/model/lease.ts";
 import { mayFind, mayTraverse } from "../../master/model/permissions.ts";
@@ -32,8 +34,11 @@ import {
   recorded,
   type WatchedRequest,
 } from "../../master/services/call_watch.ts";
+import { ATTRIBUTE, decodeAttributes } from "../../s3/attributes.ts";
+import { storedHeaders } from "../../s3/stored_headers.ts";
+import { HeaderCache } from "../../world/header_cache.ts";
 import { LazyClient } from "../process_web.ts";
-import { edgeStatus } from "./edge_status.ts";
+import { edgeStatus, versionOf } from "./edge_status.ts";
 import { upload } from "./edge_upload.ts";
 import type { MasterParts } from "./parts.ts";
 
@@ -106,6 +111,7 @@ export class EdgeFiles implements EdgeFilesPort {
   readonly #writers = new Map<string, Writer>();
   readonly #fetcher: BlockFetcher;
   readonly #scheme: string;
+  readonly #headers = new HeaderCache();
 
   constructor(deps: EdgeFilesDeps) {
     this.#deps = deps;
@@ -164,9 +170,14 @@ export class EdgeFiles implements EdgeFilesPort {
     return orNull(fileSystem.getFilePath(await this.#call(user, null), fileId));
   }
 
-  async open(user: string, path: string, id?: string): Promise<EdgeFile> {
+  async open(
+    user: string,
+    path: string,
+    id?: string,
+    follows = (_: string) => true,
+  ): Promise<EdgeFile> {
     const now = id === undefined ? null : await this.#pathOf(user, id);
-    const info = await this.#info(user, now ?? path, READ_BIT);
+    const info = await this.#info(user, now !== null && follows(now) ? now : path, READ_BIT);
     if (info.isDirectory)
       throw new RockpoolError(
         "FAILED_PRECONDITION",
@@ -182,7 +193,7 @@ export class EdgeFiles implements EdgeFilesPort {
     const client = await this.#reader.get();
     const { urlOf } = this.#deps;
     const blocks = urlOf === null ? null : { urlOf, fetcher: this.#fetcher, scheme: this.#scheme };
-    return new OpenEdgeFile(info, client, blocks);
+    return new OpenEdgeFile(info, client, blocks, this.#headers);
   }
 
   async create(
@@ -191,6 +202,8 @@ export class EdgeFiles implements EdgeFilesPort {
     body: EdgeBody,
     options: EdgeWriteOptions,
   ): Promise<EdgeStatus> {
+    const { ifMatch } = options;
+    const seen = ifMatch === undefined ? undefined : await this.#matching(user, path, ifMatch);
     const writer = this.#writer(user);
     writer.uses++;
     try {
@@ -198,12 +211,24 @@ export class EdgeFiles implements EdgeFilesPort {
         await writer.client.get(),
         path,
         body,
-        options,
+        { ...options, seen },
         hasLeases(this.#deps.parts.state.view),
       );
     } finally {
       writer.uses--;
     }
+  }
+
+  /** @throws RockpoolError ABORTED unless the path has a file with this ETag */
+  async #matching(user: string, path: string, etag: string) {
+    const info = await orNull(this.#info(user, path, 0));
+    if (info !== null && (etag === "*" || edgeStatus(info).etag === etag))
+      return { path, id: info.id, revision: info.revision };
+    throw new RockpoolError(
+      "ABORTED",
+      `${path} is not the file with the ETag ${etag}`,
+      "Read it again, and repeat the change",
+    );
   }
 
   async remove(
@@ -292,15 +317,28 @@ type Direct = {
 
 class OpenEdgeFile implements EdgeFile {
   readonly status: EdgeStatus;
+  readonly version: string;
+  readonly #headers: HeaderCache;
   readonly #info: FileInfo;
   readonly #client: FileSystem;
   readonly #direct: Direct | null;
 
-  constructor(info: FileInfo, client: FileSystem, direct: Direct | null) {
+  constructor(info: FileInfo, client: FileSystem, direct: Direct | null, headers: HeaderCache) {
+    this.version = versionOf(info);
+    this.#headers = headers;
     this.status = edgeStatus(info);
     this.#info = info;
     this.#client = client;
     this.#direct = direct;
+  }
+
+  async headers(): Promise<Readonly<Record<string, string>>> {
+    const status = statusForClient(this.#info);
+    if (!status.xattr.has(ATTRIBUTE))
+      return Object.fromEntries(await storedHeaders(this.#client, status, this.#headers));
+    const { headers, meta } = decodeAttributes(status.xattr);
+    const metadata = Object.entries(meta).map(([name, value]) => [META + name, value]);
+    return { ...headers, ...Object.fromEntries(metadata) };
   }
 
   async *chunks(
@@ -356,22 +394,42 @@ class OpenEdgeFile implements EdgeFile {
     }
   }
 
+  /** Replicas take turns at being the first. */
+  #urlsOf({ blockId, locations }: FileInfo["blocks"][number]): string[] {
+    const direct = this.#direct;
+    if (direct === null || locations.length === 0) return [];
+    const path = direct.urlOf(blockId);
+    const urls = locations.map((one) => `${direct.scheme}://${formatHostPort(webOf(one))}${path}`);
+    return [...urls.splice(randomInt(urls.length)), ...urls];
+  }
+
   places(): EdgePlaces {
     const { status } = this;
-    const direct = this.#direct;
-    if (direct === null)
+    if (this.#direct === null)
       return { status, blocks: [{ offset: 0, length: status.lengthBytes, urls: [] }] };
     const { blocks, blockSizeBytes } = this.#info;
     return {
       status,
-      blocks: blocks.map(({ blockId, lengthBytes, locations }, at) => ({
+      blocks: blocks.map((block, at) => ({
         offset: at * blockSizeBytes,
-        length: lengthBytes,
-        urls: locations.map((location) => {
-          const { host, port } = webOf(location);
-          return `${direct.scheme}://${formatHostPort({ host, port })}${direct.urlOf(blockId)}`;
-        }),
+        length: block.lengthBytes,
+        urls: this.#urlsOf(block),
       })),
     };
+  }
+
+  placesOf(offsetBytes: number, lengthBytes: number): readonly Place[] {
+    const { blocks, blockSizeBytes } = this.#info;
+    const places: Place[] = [];
+    for (let at = offsetBytes; at < offsetBytes + lengthBytes; ) {
+      const block = blocks[Math.floor(at / blockSizeBytes)];
+      const urls = block === undefined ? [] : this.#urlsOf(block);
+      if (urls.length === 0) break;
+      const start = at % blockSizeBytes;
+      const length = Math.min(blockSizeBytes - start, offsetBytes + lengthBytes - at);
+      places.push({ urls, start, length });
+      at += length;
+    }
+    return places;
   }
 }

@@ -3,21 +3,19 @@
  * knows the leader, and applied commands trigger watches.
  * @module
  */
-import type { IncomingMessage } from "node:http";
 import { isFileId } from "../../common/ids.ts";
 import { childOf, type Path, parentOf } from "../../common/path.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
+import { parseHostPort } from "../../conf/key_spec.ts";
 import { blockUrlPath } from "../../edge/block_url.ts";
 import { EdgeGateway } from "../../edge/gateway.ts";
-import { EDGE_LIMITS, type EdgeChange, type EdgeGatewayEvent } from "../../edge/ports.ts";
-import { openKernels } from "../../kernels/load.ts";
+import { EDGE_LIMITS, type EdgeChange } from "../../edge/ports.ts";
 import type { Command } from "../../master/model/command.ts";
 import { type NamespaceView, targetOf } from "../../master/model/inode_tree.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
-import { hostOf, originHost } from "../../web/guard.ts";
-import { refuseUpgrade } from "../../web/server.ts";
+import { refuseUpgrade, type WebHandler } from "../../web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
+import { EdgeFront } from "../edge_front.ts";
 import { edgeSecret } from "../edge_secret.ts";
 import { holderIn, tokenRules } from "../web_login.ts";
 import { EdgeFiles } from "./edge_files.ts";
@@ -26,30 +24,11 @@ import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";
 
-/** Minimal size, since the gateway stores nothing in the kernel's memory. */
-const ARENA_BYTES = 64 * 1024;
 /**
  * Lifetime of signed URLs. Clients use them at once; reading a large block may take longer, since
  * only the start is checked.
  */
 const URL_LIFE_MS = 5 * 60_000;
-
-/**
- * Why a request is refused: browsers send the origin of the page, which must be allowed; other
- * clients send none.
- */
-export function edgeRefusal(
-  headers: IncomingMessage["headers"],
-  origins: readonly string[],
-  hosts: readonly string[],
-): string | null {
-  const here = hostOf(headers.host, { allowedHosts: () => hosts });
-  if ("refusal" in here) return here.refusal;
-  const { origin } = headers;
-  if (origin === undefined || origins.includes("*") || origins.includes(origin)) return null;
-  if (originHost(origin) === here.host) return null;
-  return `Pages of ${origin} may not connect: add it to ${EdgeKeys.edgeAllowedOrigins.key}`;
-}
 
 const ROOT = "/" as Path; // a valid one
 
@@ -186,6 +165,7 @@ function isUpload(path: string): boolean {
 
 export type MasterEdge = {
   readonly gateway: EdgeGateway;
+  readonly routes: WebHandler;
   close(): Promise<void>;
 };
 
@@ -200,7 +180,7 @@ export function createMasterEdge(
   hosts: () => readonly string[],
   serve: (reading: Reading) => void,
 ): MasterEdge | null {
-  const { configuration, telemetry, world } = context;
+  const { configuration, world } = context;
   if (!configuration.get(EdgeKeys.edgeEnabled)) return null;
   const secret = edgeSecret(configuration);
   const urlOf =
@@ -208,35 +188,40 @@ export function createMasterEdge(
       ? null
       : (blockId: bigint) => blockUrlPath(blockId, world.clock.wallMs() + URL_LIFE_MS, secret());
   const files = new EdgeFiles({ configuration, parts, urlOf, watch: parts.watch.callWatch() });
-  const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
+  const leadership = {
+    serves: () => parts.isServing(),
+    term: () => parts.journal.status().term,
+    leader: () => page.members().leader?.web ?? null,
+    masters: () => page.members().members.map(({ web }) => web),
+  };
+  const otherLeader = () => {
+    const { members, leader } = page.members();
+    const isOther = members.some(({ web, isSelf }) => web === leader?.web && !isSelf);
+    return isOther ? parseHostPort(leader?.web ?? "") : null;
+  };
+  const front = new EdgeFront(context, { hosts, leader: otherLeader });
   const gateway = new EdgeGateway({
-    files,
-    leadership: {
-      serves: () => parts.isServing(),
-      term: () => parts.journal.status().term,
-      leader: () => page.status().leader?.web ?? null,
-      masters: () => page.status().members.map(({ web }) => web),
-    },
+    ...{ files, leadership, ...front.shared },
     limits: {
       ...EDGE_LIMITS,
       connectionsMax: configuration.get(EdgeKeys.edgeConnectionsMax),
-      writeBytesMax: configuration.get(EdgeKeys.edgeWriteMax),
+      writeBytesMax: configuration.get(EdgeKeys.edgeWriteMax) ?? EDGE_LIMITS.writeBytesMax,
     },
-    kernels: openKernels({
-      flavour: configuration.get(CommonKeys.rockpoolCore),
-      arenaBytes: ARENA_BYTES,
-    }),
     clock: world.clock,
     timers: world.timers,
     tokenRules: tokenRules(configuration, holderIn(parts.tokens)),
-    refusalOf: (headers) => edgeRefusal(headers, origins, hosts()),
     refuse: refuseUpgrade,
-    onEvent: telemetry.listen<EdgeGatewayEvent>("edge", {
-      edgeConnected: "debug",
-      edgeDisconnected: "debug",
-      edgeRefused: "warn",
-      edgeFailed: "error",
-    }),
+    tunnel(...upgrade) {
+      const leader = otherLeader();
+      if (leader !== null) front.link.tunnel(leader, ...upgrade);
+      return leader !== null;
+    },
+  });
+  const routes = front.routes(gateway.counters, () => {
+    const masters = leadership.masters();
+    return leadership.serves()
+      ? { calls: gateway.calls, routing: { leader: null, masters } }
+      : { calls: front.forwarded, routing: { leader: leadership.leader(), masters } };
   });
   parts.state.onCommands((commands) => {
     if (gateway.watches.count === 0) return;
@@ -260,6 +245,12 @@ export function createMasterEdge(
       "gauge",
       () => gateway.connectionCount,
     ),
+    reading(
+      "Master.EdgeMemoryBytes",
+      "Memory reserved for edge clients",
+      "gauge",
+      () => front.shared.memory.usedBytes,
+    ),
     reading("Master.EdgeRequests", "Requests of edge clients", "counter", () => counters.requests),
     reading(
       "Master.EdgeBytesSent",
@@ -277,7 +268,9 @@ export function createMasterEdge(
     serve(each);
   return {
     gateway,
+    routes,
     async close() {
+      front.close();
       gateway.close();
       await files.close();
     },

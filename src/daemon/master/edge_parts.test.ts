@@ -20,9 +20,10 @@ import {
   CREATE_FILE,
   STATUS,
 } from "../../master/namespace/master_fixture.ts";
-import { edgeChanges, edgeRefusal } from "./edge_gateway.ts";
+import { edgeRefusal } from "../edge_front.ts";
+import { edgeChanges } from "./edge_gateway.ts";
 
-const HOSTS = ["m1.example.com"];
+const HOSTS = () => ["m1.example.com"];
 
 test("edgeRefusal() accepts programs, own pages and allowed origins, only under known host names", () => {
   const host = "m1.example.com:19999";

@@ -13,6 +13,10 @@ function etagOf({ id, lengthBytes, modifiedMs, revision }: Described): string {
   return `"${id.toString(36)}-${lengthBytes.toString(36)}-${modifiedMs.toString(36)}${edited}"`;
 }
 
+/** Unlike the ETag, it stays when a file is moved or touched. */
+export const versionOf = ({ id, lengthBytes, revision }: Described) =>
+  [id, lengthBytes, revision].map((part) => part.toString(36)).join("-");
+
 export function edgeStatus(info: Described): EdgeStatus {
   return {
     id: info.id.toString(),

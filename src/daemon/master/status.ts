@@ -51,6 +51,13 @@ export class MasterStatusPage {
     this.#spaces = spaces;
   }
 
+  /** Much cheaper than the whole status. */
+  members(): Pick<MasterStatus, "members" | "leader"> {
+    const journal = this.#parts.journal.status();
+    const members = journal.members.map((member) => this.#member(member, journal));
+    return { members, leader: leaderOf(members) };
+  }
+
   status(): MasterStatus {
     const { configuration, world } = this.#context;
     const { admin, state } = this.#parts;

@@ -7,7 +7,7 @@ import { CommonKeys } from "../../conf/common_keys.ts";
 import { type Inconsistency, inconsistencies } from "../../conf/consistency.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { dialTls, serverTls } from "../../conf/security_keys.ts";
-import { EDGE_PATH } from "../../edge/gateway.ts";
+import { EDGE_PATH } from "../../edge/frame.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { forwardingToLeader } from "../../web/forward.ts";
 import { masterHandler } from "../../web/master_api.ts";
@@ -82,7 +82,7 @@ export async function startMasterWeb(
   const { configuration, telemetry } = context;
   const { namespace, admin } = parts;
   const client = new LazyClient(configuration, undefined, { via: "web" });
-  const hosts = () => page.status().members.map(({ web }) => web.slice(0, web.lastIndexOf(":")));
+  const hosts = () => page.members().members.map(({ web }) => web.slice(0, web.lastIndexOf(":")));
   const names = [
     machineName(configuration),
     configuration.get(MasterKeys.hostname) ?? machineName(configuration),
@@ -104,44 +104,45 @@ export async function startMasterWeb(
     }),
   );
   for (const reading of events.readings()) serve(reading);
+  const pages = events.withWebhook(
+    behindLogin(
+      context,
+      holderIn(parts.tokens),
+      client,
+      viaLeader(
+        context,
+        page,
+        masterHandler({
+          ...common,
+          // Includes the masters that ZooKeeper lists.
+          peers: () => [
+            ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
+          ],
+          status: () => page.status(),
+          async health() {
+            await watch.refreshHealth(HEALTH_WAIT_MS);
+            return {
+              ...watch.health.report(page.status()),
+              history: watch.health.activity.history,
+            };
+          },
+          activity: (query, showsPaths) =>
+            watch.health.activityReport(query, { user: null, maySee: () => showsPaths }),
+          files: new WebFiles(
+            { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
+            client,
+          ),
+          elect: (address) => admin.transferTo(address),
+          configCheck: () => configCheckOf(parts),
+        }),
+      ),
+    ),
+  );
   const server = await startWebServer({
     bindHost: configuration.get(MasterKeys.webBindHost),
     port: configuration.get(MasterKeys.webPort),
     tls: serverTls(configuration),
-    handle: events.withWebhook(
-      behindLogin(
-        context,
-        holderIn(parts.tokens),
-        client,
-        viaLeader(
-          context,
-          page,
-          masterHandler({
-            ...common,
-            // Includes the masters that ZooKeeper lists.
-            peers: () => [
-              ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
-            ],
-            status: () => page.status(),
-            async health() {
-              await watch.refreshHealth(HEALTH_WAIT_MS);
-              return {
-                ...watch.health.report(page.status()),
-                history: watch.health.activity.history,
-              };
-            },
-            activity: (query, showsPaths) =>
-              watch.health.activityReport(query, { user: null, maySee: () => showsPaths }),
-            files: new WebFiles(
-              { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
-              client,
-            ),
-            elect: (address) => admin.transferTo(address),
-            configCheck: () => configCheckOf(parts),
-          }),
-        ),
-      ),
-    ),
+    handle: (request) => edge?.routes(request) ?? pages(request),
     onError: (path, error) => telemetry.logger.log("error", "web", "page failed", { path, error }),
     onUpgrade: (request, socket, head) => {
       if (edge !== null && pathOf(request.url ?? "") === EDGE_PATH)

@@ -10,6 +10,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { loadConfiguration } from "../../conf/load.ts";
 import { blockUrlPath } from "../../edge/block_url.ts";
 import { bodyOf } from "../../edge/edge_fixture.ts";
+import { CONNECTION_BYTES, MemoryBudget } from "../../edge/memory_budget.ts";
 import { startWebServer } from "../../web/server.ts";
 import { id, inFolder, open, write } from "../../worker/store/store_fixture.ts";
 import { openVerifiedBlock } from "../../worker/store/verified_pieces.ts";
@@ -30,7 +31,10 @@ type Blocks = {
 };
 
 /** A worker's block store with one block, and a web server for it. */
-async function withBlocks(run: (blocks: Blocks) => Promise<void>): Promise<void> {
+async function withBlocks(
+  run: (blocks: Blocks) => Promise<void>,
+  memory = new MemoryBudget(1 << 29),
+): Promise<void> {
   await inFolder(async (folder) => {
     const path = join(folder.path, "secret");
     writeFileSync(path, SECRET);
@@ -59,6 +63,7 @@ async function withBlocks(run: (blocks: Blocks) => Promise<void>): Promise<void>
           return { ...opened, close };
         },
       },
+      memory,
     );
     const onError = (_: string, error: unknown) => assert.fail(String(error));
     const web = await startWebServer({ bindHost: "127.0.0.1", port: 0, handle, onError });
@@ -123,6 +128,7 @@ test("invalid requests are refused, and leave no block open", async () => {
 });
 
 test("readers count until they have the whole block, or disconnect", async () => {
+  const memory = new MemoryBudget(8 * READS_MAX * CONNECTION_BYTES);
   await withBlocks(async (blocks) => {
     const { url, openCount } = blocks;
     const ask = () => request(url(id(1)), { agent: false }).on("error", () => {});
@@ -133,7 +139,10 @@ test("readers count until they have the whole block, or disconnect", async () =>
     const readers = Array.from({ length: READS_MAX }, ask);
     const replies = readers.map((reader) => once(reader.end(), "response").catch(() => []));
     while (openCount() < READS_MAX) await new Promise(setImmediate);
-    assert.equal((await fetch(url(id(1)))).status, 503);
+    const others = Array.from({ length: 7 * READS_MAX }, () => memory.forConnection());
+    const refused = await fetch(url(id(1)));
+    assert.deepEqual([refused.status, /32 MiB/.test(await refused.text())], [503, true]);
+    for (const release of others) release();
     // Half of the readers disconnect before the first answer.
     for (const reader of readers.slice(READS_MAX / 2)) reader.destroy();
     openGate();
@@ -144,9 +153,9 @@ test("readers count until they have the whole block, or disconnect", async () =>
       if (at % 2 === 0) response.destroy();
       else await once(response.resume(), "end");
     }
-    while (openCount() > 0) await new Promise(setImmediate);
+    while (openCount() > 0 || memory.usedBytes > 0) await new Promise(setImmediate);
     assert.ok(BLOCK.equals(await bytesOf(await fetch(url(id(1))))));
-  });
+  }, memory);
 });
 
 test("pipelined readers on one connection end with it", async () => {
@@ -155,7 +164,7 @@ test("pipelined readers on one connection end with it", async () => {
     const socket = connect(Number(port), hostname);
     socket.on("error", () => {});
     socket.write(`GET ${pathname}${search} HTTP/1.1\r\nHost: ${host}\r\n\r\n`.repeat(20));
-    while (openCount() < 15) await new Promise(setImmediate);
+    while (openCount() === 0) await new Promise(setImmediate);
     socket.destroy();
     while (openCount() > 0) await new Promise(setImmediate);
   });

@@ -3,18 +3,20 @@
  * its block.
  * @module
  */
+import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { CHUNK_BYTES } from "../../common/limits.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { allowedBlock, BLOCK_PATH } from "../../edge/block_url.ts";
+import { downloadBytes, type MemoryBudget, Overloaded, paced } from "../../edge/memory_budget.ts";
+import type { Sum } from "../../edge/ports.ts";
 import { STRETCH_BYTES, stretchedBytes, writeStretchHeader } from "../../edge/stretches.ts";
 import { plainText, type WebHandler, type WebReply, type WebRequest } from "../../web/server.ts";
-import type { VerifiedBlock, VerifiedPiece } from "../../worker/store/verified_pieces.ts";
+import type { VerifiedPiece } from "../../worker/store/verified_pieces.ts";
 import type { WorkerProcess } from "../../worker/worker_process.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { edgeSecret } from "../edge_secret.ts";
 
-const READS_MAX = 64;
 /** Answer for requests that belong to other handlers. */
 const NONE: WebHandler = () => null;
 
@@ -29,74 +31,81 @@ function rangeOf(header: string | undefined, lengthBytes: number) {
   return start < end ? { start, end, isPart: true } : null;
 }
 
+type Blocks = Pick<WorkerProcess, "openBlock">;
+
+/**
+ * Reads a range of a block into one buffer, which is reused so that it stays in the processor's
+ * cache. @throws RockpoolError UNAVAILABLE when the block is not here
+ */
+export async function* blockBytes(
+  worker: Blocks,
+  id: BlockId,
+  {
+    start,
+    end,
+    hasSums,
+  }: { readonly start: number; readonly end: number; readonly hasSums: boolean },
+): AsyncGenerator<{ readonly bytes: Uint8Array; readonly sums: Sum[] }, void, undefined> {
+  const block = await worker.openBlock(id);
+  if (block === null) throw new RockpoolError("UNAVAILABLE", `Block ${id} is not on this worker`);
+  const memory = Buffer.allocUnsafeSlow(
+    Math.min(stretchedBytes(start, end), stretchedBytes(0, CHUNK_BYTES)),
+  );
+  const take = (some: readonly VerifiedPiece[]) => {
+    let at = 0;
+    for (const { bytes, crc } of some) {
+      if (hasSums) at += writeStretchHeader(memory, at, bytes.length, crc);
+      memory.set(bytes, at);
+      at += bytes.length;
+    }
+    const sums = some.map(({ bytes, crc }) => ({ lengthBytes: bytes.length, crc }));
+    return { bytes: memory.subarray(0, at), sums };
+  };
+  try {
+    yield* block.pieces({ startBytes: start, endBytes: end, pieceBytes: STRETCH_BYTES }, take);
+  } finally {
+    await block.close();
+  }
+}
+
 export function edgeBlockHandler(
   { configuration, world }: Pick<DaemonContext, "configuration" | "world">,
-  worker: Pick<WorkerProcess, "openBlock">,
+  worker: Blocks,
+  memory: MemoryBudget,
 ): WebHandler {
   const secret = edgeSecret(configuration);
   if (secret === null || !configuration.get(EdgeKeys.edgeEnabled)) return NONE;
   const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
-  let readCount = 0;
 
-  /**
-   * @param close must be called when the answer is sent or aborted
-   * @returns null when the block does not have the requested range
-   */
-  const serve = (
-    block: VerifiedBlock,
-    request: WebRequest,
-    close: () => Promise<void>,
-  ): WebReply | null => {
-    const range = rangeOf(request.headers.range, block.lengthBytes);
-    if (range === null) return null;
+  const serve = async (id: BlockId, request: WebRequest): Promise<WebReply> => {
+    request.meter?.(memory.forConnection());
+    const block = await worker.openBlock(id); // a master signed it
+    if (block === null) return plainText(404, "The block is not on this worker");
+    const { lengthBytes } = block;
+    await block.close();
+    const range = rangeOf(request.headers.range, lengthBytes);
+    if (range === null)
+      return {
+        ...plainText(416, "The block has no such bytes"),
+        headers: { "content-range": `bytes */${lengthBytes}` },
+      };
     const { start, end, isPart } = range;
     const hasSums = request.query.get("sums") === "1";
-    // One buffer is reused for all pieces, so that it stays in the processor's cache.
-    const bytesMax = Math.min(stretchedBytes(start, end), stretchedBytes(0, CHUNK_BYTES));
-    const memory = Buffer.allocUnsafeSlow(bytesMax);
-    const take = (some: readonly VerifiedPiece[]) => {
-      let at = 0;
-      for (const { bytes, crc } of some) {
-        if (hasSums) at += writeStretchHeader(memory, at, bytes.length, crc);
-        memory.set(bytes, at);
-        at += bytes.length;
-      }
-      return memory.subarray(0, at);
-    };
-    const pieces = { startBytes: start, endBytes: end, pieceBytes: STRETCH_BYTES };
+    const release = memory.forTransfer(downloadBytes(end - start));
+    async function* read(at: number, count: number) {
+      const part = { start: at, end: at + count, hasSums };
+      for await (const { bytes } of blockBytes(worker, id, part)) yield bytes;
+    }
     return {
       status: isPart ? 206 : 200,
       contentType: "application/octet-stream",
-      body: { pieces: block.pieces(pieces, take), close },
+      body: { pieces: paced({ memory, read }, start, end - start), close: async () => release() },
       lengthBytes: hasSums ? stretchedBytes(start, end) : end - start,
       headers: {
         "accept-ranges": "bytes",
-        ...(isPart ? { "content-range": `bytes ${start}-${end - 1}/${block.lengthBytes}` } : {}),
+        ...(isPart ? { "content-range": `bytes ${start}-${end - 1}/${lengthBytes}` } : {}),
       },
     };
-  };
-
-  const read = async (id: BlockId, request: WebRequest): Promise<WebReply> => {
-    readCount++; // before the first await, so that the limit holds for simultaneous requests
-    let block: VerifiedBlock | null = null;
-    let reply: WebReply | null = null;
-    const close = async () => {
-      readCount--;
-      await block?.close();
-    };
-    try {
-      block = await worker.openBlock(id); // a master signed it
-      if (block === null) return plainText(404, "The block is not on this worker");
-      reply = serve(block, request, close);
-      return (
-        reply ?? {
-          ...plainText(416, "The block has no such bytes"),
-          headers: { "content-range": `bytes */${block.lengthBytes}` },
-        }
-      );
-    } finally {
-      if (reply === null) await close();
-    }
   };
 
   return async (request) => {
@@ -104,8 +113,10 @@ export function edgeBlockHandler(
     const id = allowedBlock(request.path, request.query, secret(), world.clock.wallMs());
     if (id === null) return plainText(403, "The URL has no valid signature, or has expired");
     if (request.method !== "GET") return plainText(405, "Blocks are read with GET");
-    if (readCount >= READS_MAX) return plainText(503, "This worker has too many readers");
-    const reply = await read(id as BlockId, request);
+    const reply = await serve(id as BlockId, request).catch((error: unknown) => {
+      if (error instanceof Overloaded) return plainText(503, error.message);
+      throw error;
+    });
     const { origin } = request.headers;
     const isAllowed = origin !== undefined && (origins.includes("*") || origins.includes(origin));
     const headers = {

@@ -21,7 +21,7 @@ import type { WorkerProcess } from "../../worker/worker_process.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";
 import { behindLogin } from "../web_login.ts";
-import { edgeBlockHandler } from "./edge_blocks.ts";
+import { createWorkerEdge } from "./edge_routes.ts";
 
 /** Timeout for requests to a master on behalf of a page. */
 const ASK_TIMEOUT_MS = 500;
@@ -146,12 +146,14 @@ export async function startWorkerWeb(
 ): Promise<WebServer> {
   const { configuration, telemetry } = context;
   const pages = new WorkerPages(context, worker, hostname);
-  const edgeBlocks = edgeBlockHandler(context, worker);
+  const common = commonSource(context, () => [machineName(configuration), hostname]);
+  const leader = () => askForLeader(masterWebs(configuration, worker), ASK_TIMEOUT_MS);
+  const edge = createWorkerEdge(context, worker, { hosts: common.guard.allowedHosts, leader });
   const pagesHandler = workerHandler({
-    ...commonSource(context, () => [machineName(configuration), hostname]),
+    ...common,
     peers: () => masterWebs(configuration, worker).map(formatHostPort),
     status: () => pages.status(),
-    leader: () => askForLeader(masterWebs(configuration, worker), ASK_TIMEOUT_MS),
+    leader,
     cached: (offset, limit) => pages.cached(offset, limit),
   });
   const server = await startWebServer({
@@ -162,13 +164,14 @@ export async function startWorkerWeb(
       context,
       (hash) => worker.holderOf(hash),
       pages.client,
-      async (request) => (await edgeBlocks(request)) ?? pagesHandler(request),
+      async (request) => (await edge?.handle(request)) ?? pagesHandler(request),
     ),
     onError: (path, error) => telemetry.logger.log("error", "web", "page failed", { path, error }),
   });
   return {
     port: server.port,
     async close() {
+      edge?.close();
       await server.close();
       await pages.client.close();
     },

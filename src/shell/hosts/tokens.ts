@@ -19,6 +19,7 @@ import { askMasters } from "../core/master_probe.ts";
 import type { Session } from "../core/session.ts";
 import { lifeOf, login, logout } from "./login.ts";
 import { changeSecrets, readSecrets } from "./secrets_file.ts";
+import { link, sign } from "./signed_tokens.ts";
 
 const TOKEN_BYTES = 24;
 const PATIENCE_MS = 10_000;
@@ -229,4 +230,4 @@ async function removeFromCluster(
   }
 }
 
-export const TOKEN_COMMANDS: CommandTable = { add, list, remove, login, logout };
+export const TOKEN_COMMANDS: CommandTable = { add, list, remove, sign, link, login, logout };

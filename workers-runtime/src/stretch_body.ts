@@ -1,0 +1,82 @@
+/**
+ * Reads an HTTP body of checksummed stretches (`src/edge/stretches.ts`).
+ * @module
+ */
+import type { Crc } from "../../src/edge/frame.ts";
+import {
+  ChecksummedChunkReader,
+  type Memory,
+  STRETCH_HEADER_BYTES,
+} from "../../src/edge/stretches.ts";
+import { unavailable } from "./edge_error.ts";
+import type { Patience } from "./patience.ts";
+
+/**
+ * Reads into the given memory.
+ * @returns the filled memory, perhaps as a new object; empty at the end
+ */
+type Fill = (room: Memory) => Promise<Memory>;
+
+/** Reads directly into the memory if the runtime supports that. Otherwise the data is copied. */
+function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel(): Promise<void> } {
+  try {
+    const reader = body.getReader({ mode: "byob" });
+    const fill: Fill = async (room) => {
+      // Without a minimum, workerd returns each packet by itself. A large one would make a slow
+      // link look silent. The room ends with a header that the last stretch does not have.
+      const min = Math.max(1, Math.min(room.length - STRETCH_HEADER_BYTES, 32_768));
+      return (await reader.read(room, { min })).value ?? new Uint8Array(0);
+    };
+    return { fill, cancel: () => reader.cancel() };
+  } catch {
+    // It is no byte stream.
+  }
+  const reader = body.getReader();
+  let kept: Memory = new Uint8Array(0);
+  const fill: Fill = async (room) => {
+    for (let isDone = false; kept.length === 0 && !isDone; ) {
+      const read = await reader.read();
+      isDone = read.done;
+      kept = read.value ?? kept;
+    }
+    const some = kept.subarray(0, room.length);
+    kept = kept.subarray(some.length);
+    room.set(some);
+    return room.subarray(0, some.length);
+  };
+  return { fill, cancel: () => reader.cancel() };
+}
+
+/**
+ * Yields the verified stretches of a body.
+ * @param patience limits each wait for bytes
+ */
+export async function* stretches(
+  body: ReadableStream<Memory>,
+  crc: Crc,
+  patience: Patience,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { fill, cancel } = fillFrom(body);
+  const reader = new ChecksummedChunkReader();
+  // One listener for all reads: a race with `gone` would keep each result until the end.
+  let fail: (reason: unknown) => void;
+  patience.gone.catch((reason) => fail?.(reason));
+  try {
+    for (;;) {
+      patience.signal.throwIfAborted();
+      patience.wait();
+      const filled = await new Promise<Memory>((resolve, reject) => {
+        fail = reject;
+        fill(reader.room()).then(resolve, reject);
+      });
+      patience.rest();
+      if (filled.length === 0) return;
+      const stretch = reader.arrived(filled);
+      if (stretch === null) continue;
+      if (crc(stretch.bytes) !== stretch.crc) throw unavailable("A chunk is damaged");
+      yield stretch.bytes;
+    }
+  } finally {
+    cancel().catch(() => {}); // it may have failed before
+  }
+}
