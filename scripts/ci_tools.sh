@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that the slower suites drive: a browser, an SSH server, rsync, an LDAP
-# server, GlusterFS, and tools of file systems. Needs root.
+# server, nginx, GlusterFS, and tools of file systems. Needs root.
 # Ends with 0 when all of them are there, and network namespaces can be made.
 set -uo pipefail
 declare -A package=(
   [chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [curl]=curl
   [ip]=iproute2 [nft]=nftables [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs
-  [mkfs.ext4]=e2fsprogs [glusterd]=glusterfs-server [glusterfs]=glusterfs-client
+  [mkfs.ext4]=e2fsprogs [glusterd]=glusterfs-server [glusterfs]=glusterfs-client [nginx]=nginx-light
 )
 missing=()
 PATH="$PATH:/usr/sbin:/sbin"

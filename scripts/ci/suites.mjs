@@ -125,7 +125,7 @@ export const ROTATION = [
     files: ["test/browser/"],
     watches: below("src", "web/ web_ui/"),
   },
-  { name: "edge", seconds: 140, files: ["test/edge/"], watches: ["src/edge/", "workers-runtime/"] },
+  { name: "edge", seconds: 260, files: ["test/edge/"], watches: ["src/edge/", "workers-runtime/"] },
   { name: "h2spec", seconds: 140, files: ["test/interop/h2spec"], watches: ["src/h2/"] },
   {
     name: "crowds",

@@ -148,6 +148,11 @@ for (const name of RUNTIMES)
       context.diagnostic(`${Math.round(BIG_BYTES / 1000 / (outcome.tookMs ?? 0))} MB/s`);
     });
 
+    test("reads 64 MB through the leader, by HTTP and by WebSocket alone", async () => {
+      for (const options of [{ direct: false }, { http: false }])
+        assert.equal((await run({ options })).sha256, await contentDigest(CONTENT));
+    });
+
     test("reads 64 MB over HTTP from the worker, verified", async (context) => {
       const outcome = await run({ what: "direct" });
       assert.equal(outcome.sha256, await contentDigest(CONTENT));
@@ -289,7 +294,7 @@ for (const name of RUNTIMES)
           assert.equal((await get("/none")).response.status, 404);
           assert.equal((await get("/%2e%2e/big.bin")).response.status, 404);
           assert.equal((await get("/page.html", { "if-none-match": etag })).response.status, 304);
-          // A connection each, of which a user has 64.
+          // No connection is left behind.
           for (let at = 0; at < 70; at++)
             assert.equal((await get(`/none-${at}`)).response.status, 404);
           for (let at = 0; at < 70; at++)

@@ -19,6 +19,7 @@ import { build } from "esbuild";
 import { chromium } from "playwright-core";
 import { cachedFolder } from "../tool_cache.ts";
 import type { Job, Outcome } from "./job.ts";
+import { librariesFolder } from "./libraries.ts";
 
 const CHROMIUM = process.env["CHROMIUM_PATH"] ?? "/usr/bin/chromium";
 const VERSIONS = {
@@ -142,7 +143,7 @@ const config :Workerd.Config = (
     join(folder, "miniflare.mjs"),
     `import { readFileSync } from "node:fs";
 const { Miniflare } = await import(process.argv[2] + "/dist/src/index.js");
-const files = new Miniflare({ port: 0, compatibilityDate: "${COMPATIBILITY_DATE}", modules: [
+const files = new Miniflare({ port: 0, cf: false, compatibilityDate: "${COMPATIBILITY_DATE}", modules: [
   { type: "ESModule", path: "worker.js", contents: readFileSync("worker.js", "utf8") },
   { type: "CompiledWasm", path: "edge.wasm", contents: readFileSync("edge.wasm") } ] });
 console.log("READY " + (await files.ready).port);
@@ -298,23 +299,34 @@ async function openChromium(folder: string): Promise<Runtime> {
   };
 }
 
+/** Runs the ready Worker. */
+export const startFileWorker = (folder: string, bindings: Readonly<Record<string, string>>) =>
+  startWorker(folder, "workers-runtime/dist/worker.js", bindings);
+
 /**
- * Runs the example Worker in miniflare, bundled as by wrangler.
+ * Runs a Worker, bundled as by wrangler.
  * @param bindings the Worker's variables
- * @returns its port
+ * @param name plain workerd has neither variables nor a cache
  */
-export async function startFileWorker(
+export async function startWorker(
   folder: string,
+  entry: string,
   bindings: Readonly<Record<string, string>>,
+  name: "miniflare" | "workerd" = "miniflare",
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
   await prepareRuntime(folder);
   const installed = join(folder, "node_modules/@rockpool/edge");
   await build({
     ...{ bundle: true, format: "esm", target: "esnext", logLevel: "warning", platform: "neutral" },
-    conditions: ["workerd", "worker"],
-    alias: { "@rockpool/edge": join(installed, "dist/index.js") },
+    conditions: ["workerd", "worker", "browser"],
+    alias: {
+      "@rockpool/edge": join(installed, "dist/index.js"),
+      "@rockpool/edge/worker": join(installed, "dist/worker.js"),
+    },
+    nodePaths: [join(librariesFolder(), "node_modules")],
+    mainFields: ["module", "main"],
     external: ["*.wasm"],
-    entryPoints: [join(installed, "dist/worker.js")],
+    entryPoints: [entry],
     outfile: join(folder, "worker.js"),
     allowOverwrite: true,
   });
@@ -324,13 +336,8 @@ export async function startFileWorker(
     `bindings: ${JSON.stringify(bindings)}, modules: [`,
   );
   writeFileSync(join(folder, "miniflare.mjs"), withBindings);
-  const { node = "", miniflare = "" } = programs();
-  const server = await ServerRuntime.start(
-    "miniflare",
-    [node, "miniflare.mjs", miniflare],
-    folder,
-    (line) => /^READY (\d+)/.exec(line)?.[1],
-  );
+  const server = await startRuntime(name, folder);
+  if (!(server instanceof ServerRuntime)) throw new Error(`${name} is no server`);
   return { port: server.port, close: () => server.close() };
 }
 

@@ -1,0 +1,113 @@
+/**
+ * Edge clients are limited by memory, and work with the last release in both directions.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { after, describe, type TestContext, test } from "node:test";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { type EdgePackage, edgePackage } from "../process/edge_package.ts";
+import { LocalCluster } from "../process/local_cluster.ts";
+import { buildRelease, hasRelease } from "../process/released_build.ts";
+import { pausedDownloads } from "./downloads.ts";
+
+const RELEASE = "28799a2";
+const SECRET = randomBytes(32).toString("hex");
+/** More than the kernel buffers for a connection. */
+const FILM = randomBytes(16 << 20);
+const edge = await edgePackage();
+const folder = mkdtempSync(join(tmpdir(), "rockpool-edge-capacity-"));
+writeFileSync(join(folder, "secret"), SECRET);
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+async function start(t: TestContext, definitions: readonly string[] = [], more = {}) {
+  const cluster = await LocalCluster.start({
+    ...{ masters: 1, workers: 1, ...more },
+    definitions: [`rockpool.edge.secret.path=${join(folder, "secret")}`, ...definitions],
+  });
+  t.after(() => cluster.stop());
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  await files.writeFile("/film", FILM).finally(() => files.close());
+  const masters = `http://localhost:${cluster.node("master", 1).webPort}`;
+  const signed = { secret: SECRET, user: cluster.user, ttlMs: 3_600_000 };
+  const token = await edge.signToken({ ...signed, write: true });
+  const connect = (options = {}, from: EdgePackage = edge) => {
+    const client = from.connect({ masters, token, budgetMs: 60_000, ...options });
+    t.after(() => client.close());
+    return client;
+  };
+  return { cluster, connect, signed, link: await edge.signUrl(masters, "/film", signed) };
+}
+
+// The bench has 1,000, whose socket buffers would put other tests under pressure.
+test("slow downloads of one token exceed the limit of the web port's connections", async (t) => {
+  const { connect, link } = await start(t);
+  const downloads = await pausedDownloads(link, 270);
+  try {
+    assert.deepEqual([...new Set(downloads.map(({ statusCode }) => statusCode))], [200]);
+    for (const http of [true, false])
+      assert.equal((await connect({ http }).status("/film")).lengthBytes, FILM.length);
+    // The port closes a connection after a silent minute, which only the last ones are sure to beat.
+    assert.ok(FILM.equals(await buffer(downloads.at(-1) ?? assert.fail())));
+  } finally {
+    for (const download of downloads) download.destroy();
+  }
+});
+
+test("a full master says why at once, answers metadata calls, and recovers", async (t) => {
+  const { cluster, connect, link } = await start(t, ["rockpool.edge.memory.max=8MB"]);
+  const downloads = [];
+  do downloads.push(...(await pausedDownloads(link, 1)));
+  while (downloads.at(-1)?.statusCode === 200);
+  const refusal = await buffer(downloads.at(-1) ?? assert.fail());
+  assert.match(refusal.toString(), /fill the 8 MiB/);
+  for (const http of [true, false]) {
+    const client = connect({ http, direct: false, hedgeMs: 60_000 });
+    await assert.rejects(client.read("/film"), { remedy: /rockpool\.edge\.memory\.max/ });
+    assert.equal((await client.status("/film")).name, "film");
+    assert.equal(client.counts.retries, 0);
+  }
+  for (const download of downloads) download.destroy();
+  await cluster.until("there is room", async () => (await fetch(link, { method: "HEAD" })).ok);
+  const client = connect({ direct: false });
+  await cluster.until("a download fits", () =>
+    client.read("/film").then(
+      (bytes) => FILM.equals(bytes),
+      () => false,
+    ),
+  );
+});
+
+describe(`with release ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
+  async function use(from: EdgePackage, client: ReturnType<EdgePackage["connect"]>) {
+    assert.ok(FILM.equals(await client.read("/film")));
+    const request = new Request("http://x/", { headers: { range: "bytes=-9" } });
+    const part = await from.respond(client, request, "/film");
+    assert.ok(FILM.subarray(-9).equals(Buffer.from(await part.arrayBuffer())));
+    await from.writeFile(client, "/a", FILM.subarray(0, 3_000_000), { overwrite: true });
+    await from.rename(client, "/a", "/b");
+    assert.equal((await client.status("/b")).lengthBytes, 3_000_000);
+  }
+
+  test("its client uses this cluster", async (t) => {
+    const old = await edgePackage(dirname(dirname(buildRelease(RELEASE))));
+    await use(old, (await start(t)).connect({}, old));
+  });
+
+  test("this client uses its cluster, which refuses what it would get wrong", async (t) => {
+    const { connect, signed } = await start(t, [], { cli: buildRelease(RELEASE) });
+    await use(edge, connect());
+    const { mock } = t.mock.method(globalThis, "fetch");
+    assert.ok(FILM.subarray(-9).equals(await connect().read("/film", { suffix: 9 })));
+    assert.equal(mock.callCount(), 0, "it is known to have no HTTP route");
+    const token = await edge.signToken({ ...signed, folder: "/sub" });
+    await assert.rejects(connect({ token }).status("/film"), { status: "UNAUTHENTICATED" });
+    await assert.rejects(edge.writeFile(connect(), "/b", "", { ifMatch: '"x"' }), {
+      status: "UNIMPLEMENTED",
+    });
+  });
+});
