@@ -1,7 +1,7 @@
 /**
- * Serves single calls on a standby or a worker. The leader checks the token and the permissions, and
- * names the version, so the answer is the leader's own. The bytes come from this worker or from the
- * others, and only as a last resort through the leader.
+ * Serves single calls on a standby or a worker. The leader checks the token and the permissions,
+ * and names the version, so the answer is the leader's own. The bytes come from this worker or from
+ * the others, and only as a last resort through the leader.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";

@@ -151,7 +151,7 @@ export function requireVersion({ version }: Hello): void {
   );
 }
 
-/** @param body one stretch @throws RockpoolError INVALID_ARGUMENT; UNAVAILABLE when it is damaged */
+/** @throws RockpoolError INVALID_ARGUMENT; UNAVAILABLE when it is damaged */
 export function parseSingleCall(body: Buffer, crc: Crc): SingleCall {
   const payload = body.subarray(STRETCH_HEADER_BYTES);
   if (payload.length === 0 || body.readUInt32LE(0) !== payload.length)

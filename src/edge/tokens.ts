@@ -10,8 +10,8 @@
  *
  * A signed token contains its user: `rp1.<base64url of JSON {user, write, expiresMs}>.<base64url of
  * HMAC-SHA256>`. The signature covers everything before the last dot. Comparisons take constant
- * time. A token for one `folder` or `file` names it among the claims, and begins with `rp2`, so that
- * masters that would ignore the limit refuse it.
+ * time. A token for one `folder` or `file` names it among the claims, and begins with `rp2`, so
+ * that masters that would ignore the limit refuse it.
  * @module
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";

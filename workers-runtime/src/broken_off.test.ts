@@ -100,6 +100,7 @@ test("a call ends with its budget: a master that is mute, at once or later, and 
   const never = () => new Promise<never>(() => {});
   const client = masters.client({ budgetMs: 150, stallMs: 60_000 });
   await client.status("/big");
+  const cancels = masters.at(0).receivedCount(FRAME.cancel);
   masters.files.status = never;
   masters.files.open = never;
   await assert.rejects(client.status("/big"), /Nothing for 150 ms/);
@@ -108,7 +109,7 @@ test("a call ends with its budget: a master that is mute, at once or later, and 
     client.readMany([{ path: "/big", offset: 0, length: 1 }]),
     /Nothing for 150 ms/,
   );
-  await until(() => masters.at(0).receivedCount(FRAME.cancel) === 3);
+  await until(() => masters.at(0).receivedCount(FRAME.cancel) === cancels + 3);
   client.close();
 });
 

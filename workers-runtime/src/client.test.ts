@@ -7,7 +7,7 @@ import { FRAME } from "../../src/edge/frame.ts";
 import { crc32c } from "../../src/kernels/fallback.ts";
 import { crcInTypeScript } from "./crc.ts";
 import { EdgeError } from "./edge_error.ts";
-import { FakeMasters } from "./fake_masters.ts";
+import { FakeMasters, until } from "./fake_masters.ts";
 import { PageCache } from "./page_cache.ts";
 import { respond } from "./response.ts";
 import { watch } from "./watch.ts";
