@@ -23,6 +23,8 @@ class Socket extends Duplex {
   peer: Socket | null = null;
   remoteAddress = "";
   remotePort = 0;
+  /** The write that waits for the lookup of the peer. */
+  onResolved: (() => void) | null = null;
   #lastArrivalMs = 0;
 
   constructor(process: Process) {
@@ -52,12 +54,19 @@ class Socket extends Duplex {
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
-    this.peer?.deliver((peer) => peer.push(bytes));
-    done();
+    this.#send(bytes, done);
   }
 
   override _final(done: () => void): void {
-    this.peer?.deliver((peer) => peer.push(null));
+    this.#send(null, done);
+  }
+
+  #send(bytes: Buffer | null, done: () => void): void {
+    if (this.peer === null) {
+      this.onResolved = () => this.#send(bytes, done);
+      return;
+    }
+    this.peer.deliver((peer) => peer.push(bytes));
     done();
   }
 
@@ -78,7 +87,6 @@ function lookup(address: string, _options: unknown, answer: (...result: unknown[
 
 function connect({ host = "", port, lookup: resolve = dns.lookup }: net.TcpNetConnectOpts): Socket {
   const client = new Socket(machine().current);
-  client.cork();
   const resolved = () => client.destroyed || establish(client, host, port);
   if (net.isIP(host) === 0) resolve(host, { all: true }, resolved);
   else resolved();
@@ -97,7 +105,7 @@ function establish(client: Socket, host: string, port: number): void {
   Object.assign(client, { peer: accepted, remoteAddress: host, remotePort: port });
   accepted.deliver(() => listener.server.emit("connection", accepted));
   client.deliver(() => client.emit("connect"));
-  client.uncork();
+  client.onResolved?.();
 }
 
 /** Resets all connections of a process. Bytes in flight are lost. */
