@@ -62,7 +62,9 @@ function buildKernels() {
       ...["--outFile", outfile, "-O3", "--noAssert", "--runtime", "stub", "--enable", "simd"],
       ...["--importMemory", "--initialMemory", "3", "--maximumMemory", "32768"],
       // Other threads use the memories of these kernels.
-      ...(file === "journal.ts" || file === "block.ts" ? ["--enable", "threads", "--sharedMemory"] : []),
+      ...(file === "journal.ts" || file === "block.ts"
+        ? ["--enable", "threads", "--sharedMemory"]
+        : []),
     ]);
     const imports = WebAssembly.Module.imports(new WebAssembly.Module(readFileSync(outfile)));
     const foreign = imports.filter(({ kind }) => kind !== "memory");

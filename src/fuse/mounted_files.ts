@@ -248,7 +248,11 @@ export class MountedFiles {
     const files = this.#files;
     switch (operation.kind) {
       case "init":
-        return initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES), this.#streams);
+        return initAnswer(
+          unique,
+          Math.max(operation.readaheadBytes, READAHEAD_BYTES),
+          this.#streams,
+        );
       case "read": {
         const handle = files.get(operation.handle);
         if (hasLostWrites(handle)) reportFailure(handle);
