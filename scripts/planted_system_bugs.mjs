@@ -5,6 +5,16 @@
  */
 export const PLANTED_BUGS = [
   {
+    name: "storeRestartsPeersRange",
+    fix: "cc2b0ebf",
+    plot: "fleet",
+    seed: 1,
+    file: "src/worker/peers/sources.ts",
+    find: "this.#fromStore(block, rest, attempt)",
+    replace:
+      "this.#fromStore(block, { ...span, endBytes: span.startBytes + rest.endBytes - rest.startBytes }, attempt)",
+  },
+  {
     name: "retriedDeleteByName",
     fix: "845a3687",
     plot: "lateRetry",

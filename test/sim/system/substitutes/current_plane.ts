@@ -6,7 +6,7 @@
 
 import { PAGE_BYTES } from "../../../../src/common/limits.ts";
 import { DataPlane, type DataPlaneOptions } from "../../../../src/data_plane/data_plane.ts";
-import type { BlockKernel } from "../../../../src/kernels/block_kernel.ts";
+import { type BlockKernel, CHUNK_TAG } from "../../../../src/kernels/block_kernel.ts";
 import { SimRandom } from "../../random.ts";
 import { type Machine, machine, type Process } from "../machine/machine.ts";
 
@@ -20,16 +20,35 @@ const conditions = new WeakMap<Machine, ReturnType<typeof conditionsOf>>();
 function conditionsOf({ seed }: Machine) {
   const random = new SimRandom(seed).fork("data plane");
   const pageCount = random.chance(0.2) ? BUDGET_PAGES.tiny : BUDGET_PAGES.usual;
-  return { random, budgetBytes: pageCount * PAGE_BYTES, flipsBits: random.chance(0.3) };
+  const flipChance = random.chance(0.3) ? FLIP_CHANCE : 0;
+  return { random, budgetBytes: pageCount * PAGE_BYTES, flipChance, peerFlipChance: 0 };
 }
 
-/** Damages messages where they leave the network. */
-function flipBits(kernel: BlockKernel, random: SimRandom): void {
+function currentConditions() {
+  const own = conditions.get(machine()) ?? conditionsOf(machine());
+  conditions.set(machine(), own);
+  return own;
+}
+
+/** Sets the share of the chunks that workers read from each other, and get damaged. */
+export function damagePeerReads(chance: number): void {
+  currentConditions().peerFlipChance = chance;
+}
+
+/** Damages messages where they leave the network. Those of Alluxio's client have no checksums. */
+function flipBits(kernel: BlockKernel, isWorker: boolean): void {
   const decode = kernel.decodeChunk.bind(kernel);
   kernel.decodeChunk = (message, tag) => {
+    const { random, flipChance, peerFlipChance } = currentConditions();
     const decoded = decode(message, tag);
-    if (decoded === null || decoded === "damaged" || !random.chance(FLIP_CHANCE)) return decoded;
-    const at = decoded.dataOffset + random.below(message.length - decoded.dataOffset);
+    if (decoded === null || decoded === "damaged") return decoded;
+    const dataBytes = message.length - decoded.dataOffset;
+    const isOfAlluxio =
+      tag === CHUNK_TAG.write &&
+      decoded.dataOffset === kernel.frameChunk(tag, dataBytes, null).length;
+    const isOfPeer = isWorker && tag === CHUNK_TAG.read;
+    if (isOfAlluxio || !random.chance(flipChance + (isOfPeer ? peerFlipChance : 0))) return decoded;
+    const at = decoded.dataOffset + random.below(dataBytes);
     machine().scheduler.note(`FAULT a bit flips in byte ${at} of a chunk`);
     message[at] = (message[at] as number) ^ (1 << random.below(8));
     return decode(message, tag);
@@ -40,10 +59,9 @@ export function dataPlane(): DataPlane {
   const { current } = machine();
   const known = planes.get(current);
   if (known !== undefined) return known;
-  const own = conditions.get(machine()) ?? conditionsOf(machine());
-  conditions.set(machine(), own);
-  const plane = DataPlane.open({ flavour: "wasm", budgetBytes: own.budgetBytes, poisons: true });
-  if (own.flipsBits) flipBits(plane.kernel, own.random);
+  const { budgetBytes } = currentConditions();
+  const plane = DataPlane.open({ flavour: "wasm", budgetBytes, poisons: true });
+  flipBits(plane.kernel, current.name.startsWith("worker"));
   planes.set(current, plane);
   return plane;
 }

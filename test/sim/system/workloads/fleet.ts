@@ -13,6 +13,7 @@ import { ROOT } from "../contract/history.ts";
 import { machine } from "../machine/machine.ts";
 import { partition } from "../machine/sockets.ts";
 import { Bucket } from "../stores/bucket.ts";
+import { damagePeerReads } from "../substitutes/current_plane.ts";
 import { type Context, eventually, type Steps, type Workload, withFault } from "./workload.ts";
 
 /** Less than the time for which a worker waits for a peer that answers pings. */
@@ -53,8 +54,15 @@ export class Fleet implements Workload {
     await sleep(SETTLE_MS);
   }
 
-  finish(): Promise<void> {
-    return this.#fanOut(this.#stored(), 1);
+  async finish(): Promise<void> {
+    await this.#fanOut(this.#stored(), 1);
+    await this.#readThroughNoise();
+  }
+
+  /** Peers fail at any byte of a range, so that other peers and the bucket must continue it. */
+  async #readThroughNoise(): Promise<void> {
+    damagePeerReads(0.5);
+    for (let count = 0; count < 3; count++) await this.#readEverywhere(this.#stored());
   }
 
   get #bucket(): Bucket {
