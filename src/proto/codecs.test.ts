@@ -179,7 +179,9 @@ test("decode() gives back the encoded value, and encode() gives the same bytes a
         assert.deepEqual(codec.decode(bytes), value, type.fullName);
         if (hasOddKey(value)) return;
         const reflected = type.encode(type.fromObject(toReflected(type, value))).finish();
-        assert.equal(Buffer.from(bytes).toString("hex"), Buffer.from(reflected).toString("hex"));
+        // Some messages begin with a checksum (src/rpc/checksummed.ts).
+        const hex = Buffer.from(bytes).toString("hex");
+        assert.equal(hex.replace(/^fd7c.{8}/, ""), Buffer.from(reflected).toString("hex"));
       }),
       { numRuns: 25 },
     );

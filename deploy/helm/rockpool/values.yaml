@@ -110,8 +110,9 @@ workers:
   medium: disk
   # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
   terminationGracePeriodSeconds: 75
-  # Data threads of a worker. null: one for every two cores of the node, within resources.limits.
-  readerProcesses: null
+  # Data threads of a worker. 0: one for every two cores of the node, within resources.limits.
+  # For none, set the property rockpool.data.threads to 0.
+  readerProcesses: 0
   storageClassName: null
   resources:
     requests: {cpu: 500m, memory: 512Mi}
