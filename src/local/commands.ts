@@ -303,6 +303,7 @@ async function add(
   context.say(
     "The other masters read the new list when they are started the next time, one by one",
   );
+  context.say("Restart the workers now only if they run a build before 0.6.0");
   return 0;
 }
 
