@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant } from "../../../../src/common/invariant.ts";
+import { flatBytesOf } from "../../../../src/ufs/s3/upload_body.ts";
 import type { Nemesis } from "../nemesis.ts";
 import { type Bucket, type Input, s3Failure } from "../stores/bucket.ts";
 
@@ -50,7 +51,8 @@ const commandOf = (name: string) =>
 async function transmit(command: string, input: Input, signal?: AbortSignal) {
   invariant(endpoint !== null, "a bucket is served");
   const { bucket, nemesis } = endpoint;
-  const sent = input.Body === undefined ? input : { ...input, Body: Buffer.from(input.Body) };
+  const { Body } = input;
+  const sent = Body === undefined ? input : { ...input, Body: Buffer.from(flatBytesOf(Body)) };
   const { CopySource, Key, Prefix, IfMatch, IfNoneMatch, Delete } = input;
   const words = [
     command,
