@@ -70,7 +70,7 @@ export type KernelFigures = {
   readonly jsGBps: number;
 };
 
-/** What the block kernel does with one chunk, in a buffer of the pool. */
+/** The block kernel's operations on one chunk, in a buffer of the pool. */
 function blockCases(flavour: Flavour): Record<string, () => unknown> {
   const { kernel, pool } = DataPlane.open({ flavour, budgetBytes: 4 * CHUNK_BYTES });
   const data = Buffer.alloc(CHUNK_BYTES).map((_, at) => (at * 2_654_435_761) >>> 13);

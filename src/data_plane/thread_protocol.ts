@@ -26,7 +26,7 @@ export type Service<Options, Commands, Events> = {
 export type Acceptor = { accept(socket: Socket): void };
 
 export type SharedMemory = {
-  /** Of WebAssembly, or that of its twin. */
+  /** A WebAssembly memory, or a plain buffer for the JavaScript kernel. */
   readonly memory: { readonly buffer: ArrayBufferLike } | SharedArrayBuffer;
   readonly layout: ArenaLayout;
 };

@@ -16,7 +16,7 @@ export const SELECTING_HEADERS = [
   "if-unmodified-since",
 ] as const;
 
-/** What pages of other origins may read besides the headers that browsers always show. */
+/** Headers that pages of other origins may read, besides those that browsers always show. */
 export const EXPOSED_HEADERS =
   "accept-ranges, content-disposition, content-encoding, content-range, etag";
 
@@ -34,7 +34,7 @@ export const HTTP_STATUSES: Readonly<Record<string, readonly [code: number, text
 const RANGES_MAX = 32;
 const STORED_HEADER = /^(content-(type|disposition|encoding|language)|cache-control|expires)$/;
 const HEADER_VALUE = /^[\t -~\x80-\xff]+$/;
-/** What stores give an object whose writer named no type. */
+/** The content type that stores give an object whose writer named none. */
 const UNTYPED = /^(binary|application)\/octet-stream$/;
 const TYPES = new Map(
   "html:text/html htm:text/html css:text/css txt:text/plain md:text/markdown csv:text/csv vtt:text/vtt js:text/javascript mjs:text/javascript json:application/json map:application/json webmanifest:application/manifest+json wasm:application/wasm pdf:application/pdf zip:application/zip xml:application/xml m3u8:application/vnd.apple.mpegurl parquet:application/vnd.apache.parquet svg:image/svg+xml png:image/png jpg:image/jpeg jpeg:image/jpeg gif:image/gif webp:image/webp avif:image/avif ico:image/x-icon mp4:video/mp4 webm:video/webm mp3:audio/mpeg woff:font/woff woff2:font/woff2"

@@ -13,7 +13,7 @@ import { STRETCH_BYTES } from "./stretches.ts";
 const MIB = 1024 * 1024;
 /** A socket with its TLS state and its parser. */
 export const CONNECTION_BYTES = 64 * 1024;
-/** What a stream from a worker may send before its reader takes anything. */
+/** Bytes that a stream from a worker may send before its reader takes any. */
 const READ_AHEAD_BYTES = 4 * MIB;
 const READ_AHEAD_SHARE = 1 / 4;
 const TRANSFER_SHARE = 15 / 16;
@@ -85,7 +85,7 @@ export type Pacing<T = EdgeChunk> = {
   readonly flushed?: (() => Promise<void>) | undefined;
 };
 
-/** What a download reserves for {@link paced}. */
+/** Memory that a download reserves for {@link paced}. */
 export const downloadBytes = (lengthBytes: number) => Math.min(lengthBytes, STRETCH_BYTES);
 
 /**

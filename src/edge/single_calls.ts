@@ -23,7 +23,7 @@ export interface SingleCalls {
   read(caller: Caller, request: ReadRequest): Promise<OpenRead>;
 }
 
-/** What serves the HTTP routes of a process. */
+/** The parts that serve the HTTP routes of a process. */
 export type CallTarget = { readonly calls: SingleCalls; readonly routing: Routing };
 
 export function leaderCalls(

@@ -108,7 +108,7 @@ export class ConfigReports {
     return true;
   }
 
-  /** What the standbys that have registered here report for a property. */
+  /** The values of a property, as the standbys that have registered here report them. */
   valuesOf(key: string): readonly { readonly address: string; readonly value: string }[] {
     return [...this.#masters.values()].flatMap(({ address, properties }) => {
       const value = properties?.get(key)?.value ?? null;
