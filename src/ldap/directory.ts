@@ -6,12 +6,13 @@
  * nobody gets in.
  * @module
  */
+
 import { createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Client, Entry } from "ldapts";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
-import { Semaphore } from "../common/semaphore.ts";
+import { Semaphore } from "../world/concurrency.ts";
 import type { Clock } from "../world/ports.ts";
 import { valuesOf } from "./entry.ts";
 import { groupNames, SID, USER_ATTRIBUTES } from "./groups.ts";

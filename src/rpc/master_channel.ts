@@ -10,11 +10,12 @@
  * that a client outlasts the replacement of all masters that it began with.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { MASTER_CALLS_MAX } from "../common/limits.ts";
-import { Semaphore } from "../common/semaphore.ts";
 import type { GetRoleResponse } from "../proto/gen/master_role.ts";
+import { Semaphore } from "../world/concurrency.ts";
 import {
   authorityOf,
   type CallOptions,

@@ -5,6 +5,7 @@
  * to send a body (`Expect: 100-continue`) gets it only when the body is wanted.
  * @module
  */
+
 import { randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { quiet } from "../client/context.ts";
@@ -12,11 +13,11 @@ import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
-import { Semaphore } from "../common/semaphore.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { serveOnThreads } from "../data_plane/http_threads.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { Connections } from "../web/connections.ts";
+import { Semaphore } from "../world/concurrency.ts";
 import { onHangUp } from "../world/hang_up.ts";
 import { HeaderCache } from "../world/header_cache.ts";
 import { withQueryHeaders } from "./auth/query_headers.ts";

@@ -2,9 +2,10 @@
  * Changes of objects: PutObject, CopyObject, DeleteObject, DeleteObjects, and tags.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import type { ReadRange } from "../client/read/opened_file.ts";
-import { Semaphore } from "../common/semaphore.ts";
+import { Semaphore } from "../world/concurrency.ts";
 import { describedBy, NO_ATTRIBUTES, type ObjectAttributes } from "./attributes.ts";
 import {
   checkOwner,

@@ -6,8 +6,9 @@
  * the connection is closed, and the caller asks again with a full client.
  * @module
  */
+
 import type { OnReadOpts, Socket } from "node:net";
-import { Semaphore } from "../common/semaphore.ts";
+import { Semaphore } from "../world/concurrency.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
 const IDLE_MS = 4000;

@@ -6,11 +6,12 @@
  * ends in the background.
  * @module
  */
+
 import dns, { type LookupAddress } from "node:dns";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { codeOf } from "../common/errors.ts";
 import { mark } from "../common/marks.ts";
-import { Semaphore } from "../common/semaphore.ts";
+import { Semaphore } from "./concurrency.ts";
 
 export type Addresses = readonly LookupAddress[];
 

@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { FakeTime } from "./time_fixture.ts";
-import { Idle, Latch, Pauses } from "./waiting.ts";
+import {
+  abortable,
+  Idle,
+  Latch,
+  orTimeout,
+  Pauses,
+  poll,
+  retry,
+  sleep,
+  within,
+} from "./waiting.ts";
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -58,4 +69,55 @@ test("an idle loop misses no news that came while it was busy", async () => {
   idle.wake();
   await turn();
   assert.deepEqual(settled, ["had news", "has none"]);
+});
+
+const never = () => new Promise<never>(() => {});
+
+test("a wait ends by its work, its timeout or its signal, and leaves no timer or listener", async () => {
+  const timers = new FakeTime();
+  const caller = new AbortController();
+  const options = { timers, signal: caller.signal };
+  const leftOver = () => timers.timerCount + getEventListeners(caller.signal, "abort").length;
+  assert.equal(await within(Promise.resolve(null), 10, "Asking", options), null);
+  assert.equal(await abortable(Promise.resolve(1), caller.signal), 1);
+  await assert.rejects(orTimeout(Promise.reject(new Error("broken")), 10, options), /broken/);
+  assert.equal(leftOver(), 0);
+
+  const late = assert.rejects(within(never(), 10, "Asking", options), /Asking took over 10 ms/);
+  await Promise.all([late, timers.pass(10)]);
+  assert.equal(leftOver(), 0);
+
+  const waits = () => [sleep(10, options), abortable(never(), caller.signal)];
+  const earlier = waits();
+  caller.abort("enough");
+  const expected = { status: "CANCELLED", cause: "enough" };
+  await Promise.all([...earlier, ...waits()].map((wait) => assert.rejects(wait, expected)));
+  assert.equal(leftOver(), 0);
+});
+
+test("polling returns the first value, and checks once more after its timeout", async () => {
+  const timers = new FakeTime();
+  const from = (atMs: number) =>
+    poll(() => timers.nowMs >= atMs && timers.nowMs, { everyMs: 10, timeoutMs: 25, timers });
+  const found = Promise.all([from(5), from(30), from(31)]);
+  await timers.pass(30);
+  assert.deepEqual(await found, [10, 30, null]);
+  assert.equal(timers.timerCount, 0);
+});
+
+test("retries end with a result, with an error that is final, or after the last attempt", async () => {
+  const run = async (...errors: string[]) => {
+    const timers = new FakeTime();
+    const retryIf = (error: unknown) => error !== "final";
+    const options = { attemptsMax: 3, retryIf, delayMs: (n: number) => 10 * n, timers };
+    const ended = (outcome: unknown) => `${outcome} at ${timers.nowMs}`;
+    const outcome = retry(options, async (attempt) =>
+      attempt > errors.length ? "done" : Promise.reject(errors[attempt - 1]),
+    ).then(ended, ended);
+    await timers.pass(1000);
+    return outcome;
+  };
+  assert.equal(await run("a", "b"), "done at 30");
+  assert.equal(await run("a", "final"), "final at 10");
+  assert.equal(await run("a", "b", "c", "d"), "c at 30");
 });

@@ -1,34 +1,177 @@
 /**
- * Waiting for an event or a time, which others can end.
+ * Sleeps, timeouts, cancellation, polling and retries. concurrency.ts has limits and mutexes.
  * @module
  */
+import { messageOf, RockpoolError } from "../common/errors.ts";
+import { nodeTimers } from "./node_world.ts";
 import type { Timers } from "./ports.ts";
 
-/** Runs work with a signal that fires after some time. */
-export async function withTimeLimit<T>(
-  timers: Timers,
-  timeMs: number,
-  work: (signal: AbortSignal) => Promise<T>,
+// Node 20 has the symbol only from 20.4 on.
+(Symbol as { dispose?: symbol }).dispose ??= Symbol.for("Symbol.dispose");
+
+type Signal = AbortSignal | null | undefined;
+
+export type WaitOptions = {
+  /** Node's by default. Code that the simulator runs passes those of its `World`. */
+  readonly timers?: Timers;
+  /** Fails the wait with CANCELLED. */
+  readonly signal?: Signal;
+};
+
+export function cancelled({ reason }: AbortSignal): RockpoolError {
+  return new RockpoolError("CANCELLED", `Cancelled: ${messageOf(reason)}`, "", { cause: reason });
+}
+
+/** @throws RockpoolError CANCELLED when the signal has fired */
+export function throwIfAborted(signal: Signal): void {
+  if (signal?.aborted === true) throw cancelled(signal);
+}
+
+/** Calls `listener` when the signal fires, or now if it has. Disposing removes the listener. */
+export function onAbort(signal: Signal, listener: () => void): Disposable {
+  if (signal?.aborted === true) listener();
+  else signal?.addEventListener("abort", listener);
+  return { [Symbol.dispose]: () => signal?.removeEventListener("abort", listener) };
+}
+
+export type Deferred<T = void> = {
+  readonly promise: Promise<T>;
+  readonly resolve: (value: T) => void;
+  readonly reject: (error: unknown) => void;
+};
+
+/** `Promise.withResolvers`, which Node 20 lacks. */
+export function deferred<T = void>(): Deferred<T> {
+  let resolve!: Deferred<T>["resolve"];
+  let reject!: Deferred<T>["reject"];
+  const promise = new Promise<T>((...settlers) => {
+    [resolve, reject] = settlers;
+  });
+  return { promise, resolve, reject };
+}
+
+/** Settles like `work`, or with CANCELLED when the signal fires. `work` itself goes on. */
+export async function abortable<T>(work: Promise<T>, signal: Signal): Promise<T> {
+  if (!signal) return work;
+  const { promise, resolve, reject } = deferred<T>();
+  using _ = onAbort(signal, () => reject(cancelled(signal)));
+  work.then(resolve, reject);
+  return await promise;
+}
+
+/** Settles like `work`, or with null after the timeout. `work` itself goes on. */
+export function orTimeout<T>(
+  work: Promise<T>,
+  timeoutMs: number,
+  { timers = nodeTimers, signal }: WaitOptions = {},
+): Promise<T | null> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.after(timeoutMs, () => end(resolve, null));
+    const abort = () => signal && end(reject, cancelled(signal));
+    const end = <V>(settle: (outcome: V) => void, outcome: V) => {
+      timer.cancel();
+      signal?.removeEventListener("abort", abort);
+      settle(outcome);
+    };
+    onAbort(signal, abort);
+    work.then(
+      (value) => end(resolve, value),
+      (error) => end(reject, error),
+    );
+  });
+}
+
+/**
+ * Like `orTimeout`, but fails after the timeout.
+ * @param late the subject of a DEADLINE_EXCEEDED error, or a function that makes another error
+ */
+export async function within<T>(
+  work: Promise<T>,
+  timeoutMs: number,
+  late: string | (() => Error),
+  options?: WaitOptions,
 ): Promise<T> {
-  const patience = new AbortController();
-  const timer = timers.after(timeMs, () => patience.abort());
+  if (await settlesWithin(work, timeoutMs, options)) return work;
+  if (typeof late !== "string") throw late();
+  throw new RockpoolError("DEADLINE_EXCEEDED", `${late} took over ${timeoutMs} ms`);
+}
+
+/** Whether `work` succeeds or fails before the timeout. Its outcome is ignored. */
+export async function settlesWithin(
+  work: Promise<unknown>,
+  timeoutMs: number,
+  options?: WaitOptions,
+): Promise<boolean> {
+  const settled = () => true;
+  return (await orTimeout(work.then(settled, settled), timeoutMs, options)) !== null;
+}
+
+/** Runs `work` with a signal that fires after the timeout, or with the caller's signal. */
+export async function withTimeLimit<T>(
+  work: (signal: AbortSignal) => Promise<T>,
+  timeoutMs: number,
+  { timers = nodeTimers, signal }: WaitOptions = {},
+): Promise<T> {
+  const limit = new AbortController();
+  const timer = timers.after(timeoutMs, () => limit.abort());
+  using _ = onAbort(signal, () => limit.abort());
   try {
-    return await work(patience.signal);
+    return await work(limit.signal);
   } finally {
     timer.cancel();
   }
 }
 
-/** Settles like `work`, or with null after some time. `work` itself goes on. */
-export function orTimeout<T>(timers: Timers, timeMs: number, work: Promise<T>): Promise<T | null> {
-  return new Promise((resolve, reject) => {
-    const timer = timers.after(timeMs, () => resolve(null));
-    work.finally(() => timer.cancel()).then(resolve, reject);
-  });
+export async function sleep(timeMs: number, options?: WaitOptions): Promise<void> {
+  await orTimeout(new Promise(() => {}), timeMs, options);
 }
 
-export function sleep(timers: Timers, timeMs: number): Promise<void> {
-  return new Promise((resolve) => timers.after(timeMs, resolve));
+/** Lets the events that have arrived so far run first. */
+export function yieldToEvents(timers = nodeTimers): Promise<void> {
+  return new Promise((resolve) => timers.soon(resolve));
+}
+
+export type PollOptions = WaitOptions & { readonly everyMs: number; readonly timeoutMs?: number };
+
+/**
+ * Calls `check` until it returns a truthy value. A running check is not interrupted.
+ * @returns that value; null if a check that ended after the timeout had none either
+ */
+export async function poll<T>(
+  check: () => T | false | null | undefined | Promise<T | false | null | undefined>,
+  options: PollOptions,
+): Promise<T | null> {
+  const { everyMs, timeoutMs = Infinity, timers = nodeTimers } = options;
+  const run = async (late: Signal) => {
+    for (; ; await sleep(everyMs, options)) {
+      const found = await check();
+      if (found || timeoutMs <= 0 || late?.aborted) return found || null;
+    }
+  };
+  return timeoutMs === Infinity ? run(null) : withTimeLimit(run, timeoutMs, { timers });
+}
+
+export type RetryOptions = WaitOptions & {
+  /** Includes the first attempt. */
+  readonly attemptsMax: number;
+  /** Not asked after the last attempt. */
+  readonly retryIf: (error: unknown) => boolean | Promise<boolean>;
+  /** The delay after a failed attempt; none by default. */
+  readonly delayMs?: (attempt: number) => number;
+};
+
+/** Repeats `work` while it fails, and then throws its last error. Attempts count from 1. */
+export async function retry<T>(
+  options: RetryOptions,
+  work: (attempt: number) => Promise<T>,
+): Promise<T> {
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await work(attempt);
+    } catch (error) {
+      if (attempt >= options.attemptsMax || !(await options.retryIf(error))) throw error;
+      if (options.delayMs !== undefined) await sleep(options.delayMs(attempt), options);
+    }
 }
 
 /** An event to wait for. It may already have happened. */

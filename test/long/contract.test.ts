@@ -4,11 +4,12 @@
  * timing does not replay.
  * @module
  */
+
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { Semaphore } from "../../src/common/semaphore.ts";
+import { Semaphore } from "../../src/world/concurrency.ts";
 import { CommandJvm, javaToolchain, spawnJava } from "../interop/java_client.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";

@@ -4,11 +4,12 @@
  * another worker or tells what is wrong.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring } from "../../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { Semaphore } from "../../common/semaphore.ts";
 import { BlockPrefetch, type PrefetchedBlockInit } from "../../proto/gen/rockpool_internal.ts";
+import { Semaphore } from "../../world/concurrency.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";

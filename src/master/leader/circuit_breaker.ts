@@ -120,7 +120,7 @@ export class CircuitBreaker {
   /** After an error, waits until the store is back or counts as down. It may be restarting. */
   async goesDown(error: RockpoolError): Promise<boolean> {
     const endMs = this.#nowMs() + DOWN_AFTER_MS;
-    for (; ; await sleep(this.#world.timers, PROBE_EVERY_MS)) {
+    for (; ; await sleep(PROBE_EVERY_MS, this.#world)) {
       const root = await this.#rootState();
       if (root === "missing" && this.#down === null && this.#nowMs() < endMs) continue;
       this.#down = root === "there" ? null : { error, untilMs: this.#nowMs() + HALF_OPEN_MS };
@@ -212,7 +212,7 @@ export class CircuitBreaker {
   }
 
   #inTime<T>(work: Promise<T>): Promise<T | null> {
-    return orTimeout(this.#world.timers, SILENCE_MAX_MS, work);
+    return orTimeout(work, SILENCE_MAX_MS, this.#world);
   }
 
   #nowMs(): number {

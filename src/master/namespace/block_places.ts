@@ -87,7 +87,7 @@ export class BlockPlaces {
       }
     };
     const hands = Array.from({ length: Math.min(AT_ONCE, asks.length) }, hand);
-    await orTimeout(this.#parts.world.timers, WAIT_MAX_MS, Promise.all(hands));
+    await orTimeout(Promise.all(hands), WAIT_MAX_MS, this.#parts.world);
     isOver = true;
   }
 

@@ -122,7 +122,7 @@ export class Census {
   async fresh(waitMs: number): Promise<CensusResult> {
     if (this.#version === this.#options.version()) return this.#result;
     this.#isAwaited = true;
-    await orTimeout(this.#options.timers, waitMs, this.#run());
+    await orTimeout(this.#run(), waitMs, { timers: this.#options.timers });
     return this.#result;
   }
 

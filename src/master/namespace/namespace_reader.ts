@@ -420,9 +420,7 @@ export class NamespaceReader {
         const space =
           store === null || !hasSpace
             ? null
-            : await orTimeout(this.#parts.world.timers, SPACE_WAIT_MS, store.space()).catch(
-                () => null,
-              );
+            : await orTimeout(store.space(), SPACE_WAIT_MS, this.#parts.world).catch(() => null);
         return {
           path: path as Path, // a row's path was checked when it was mounted
           mountId: BigInt(mountId),

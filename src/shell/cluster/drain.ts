@@ -3,14 +3,15 @@
  * Unlike `fs persist /`, it lists no store, and leaves cache-only files alone.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../client/file_system.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import { ignoring, isRockpoolError } from "../../common/errors.ts";
-import { Semaphore } from "../../common/semaphore.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
+import { Semaphore } from "../../world/concurrency.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type Command, errorText, PartialFailure } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";

@@ -50,7 +50,7 @@ async function compareLinks(deps: LinkProbeDeps, request: CompareLinksRequest) {
     tookMs > referenceMaxMs || count >= (tookMs < REFERENCE_MS ? REPLIES.max : REPLIES.min);
   const usual = await transfer(deps, reference, referenceMaxMs + REFERENCE_TIMEOUT_MS, isEnough);
   const referenceBytesPerSecond = (1000 * usual.bytes) / Math.max(1, usual.tookMs);
-  await orTimeout(deps.timers, CONNECT_MS, connecting);
+  await orTimeout(connecting, CONNECT_MS, { timers: deps.timers });
   try {
     const limitMs = Math.max(limitMinMs, factor * usual.tookMs);
     await transfer(deps, suspect, limitMs, (count) => count === usual.count);
@@ -72,7 +72,7 @@ async function transfer(
   let [count, bytes, tookMs] = [0, 0, 0];
   for (; !isEnough(count, tookMs); count++) {
     const ask = () => peers.probe(peer, lengthAt(count), Math.ceil(limitMs));
-    if (tookMs >= limitMs || (await orTimeout(timers, limitMs - tookMs, ask())) === null)
+    if (tookMs >= limitMs || (await orTimeout(ask(), limitMs - tookMs, { timers })) === null)
       throw new RockpoolError("DEADLINE_EXCEEDED", `The probe of ${peer.host} takes too long`);
     bytes += lengthAt(count);
     tookMs = clock.monotonicMs() - begunMs;

@@ -57,8 +57,10 @@ export class GrantKeys {
   }
 
   #ask({ user, groups = [] }: Caller, nowMs: number): Known {
-    const key = withTimeLimit(this.#world.timers, LEADER_WAIT_MS, (signal) =>
-      this.#calls.unary(UserRights.methods.GetGrantKey, { user, groups }, { signal }),
+    const key = withTimeLimit(
+      (signal) => this.#calls.unary(UserRights.methods.GetGrantKey, { user, groups }, { signal }),
+      LEADER_WAIT_MS,
+      this.#world,
     ).catch(ignoring());
     return { key, untilMs: nowMs + ANSWER_MS, refreshMs: nowMs + LEADER_WAIT_MS };
   }

@@ -196,8 +196,10 @@ export class HomeCluster {
   async #isOwn(leader: LeaderCalls, timers: Timers): Promise<boolean> {
     if (this.#ids.size === 0) return true;
     try {
-      const theirs = await withTimeLimit(timers, LEADER_WAIT_MS, (signal) =>
-        clusterOf(leader, { signal }),
+      const theirs = await withTimeLimit(
+        (signal) => clusterOf(leader, { signal }),
+        LEADER_WAIT_MS,
+        { timers },
       );
       return theirs === null || [...this.#ids.values()].includes(theirs);
     } catch (error) {

@@ -287,7 +287,7 @@ export class MasterLink {
     if (this.#mustRegister) await this.#register();
     await this.#heartbeat();
     const noting = this.#home?.note(this.#channel);
-    if (noting !== undefined) await orTimeout(this.#world.timers, NOTE_WITHIN_MS, noting);
+    if (noting !== undefined) await orTimeout(noting, NOTE_WITHIN_MS, this.#world);
     this.#lastContactMs = this.#world.clock.monotonicMs();
   }
 

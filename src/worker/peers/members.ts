@@ -84,7 +84,7 @@ export class Members {
     const nowMs = this.#deps.clock.monotonicMs();
     const ttlMs = listTtlMs(this.#list.length);
     if (nowMs - this.#usedMs >= ttlMs)
-      await orTimeout(this.#deps.timers, READ_WAIT_MS, this.refresh());
+      await orTimeout(this.refresh(), READ_WAIT_MS, { timers: this.#deps.timers });
     else if (nowMs - this.#askedMs >= ttlMs) void this.refresh();
     this.#usedMs = nowMs;
   }
@@ -101,12 +101,15 @@ export class Members {
     const { calls, clock, timers, isOwn } = this.#deps;
     this.#askedMs = clock.monotonicMs();
     try {
-      const { workerInfos } = await withTimeLimit(timers, LEADER_TIMEOUT_MS, (signal) =>
-        calls.unary(
-          BlockMasterClientService.methods.GetWorkerInfoList,
-          { includesEjected: true },
-          { signal },
-        ),
+      const { workerInfos } = await withTimeLimit(
+        (signal) =>
+          calls.unary(
+            BlockMasterClientService.methods.GetWorkerInfoList,
+            { includesEjected: true },
+            { signal },
+          ),
+        LEADER_TIMEOUT_MS,
+        { timers },
       );
       const all = workerInfos.flatMap(({ id = 0n, placementId, capacityBytes = 0, ...info }) =>
         blockAddressOf(info.address).map((address) => {

@@ -83,7 +83,7 @@ export class Sources implements BlockReads {
 
   async requireStored(block: ColdBlock): Promise<void> {
     const { storeFiles, timers } = this.#deps;
-    if (await orTimeout(timers, LEADER_TIMEOUT_MS, storeFiles.isStored(block))) return;
+    if (await orTimeout(storeFiles.isStored(block), LEADER_TIMEOUT_MS, { timers })) return;
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `The masters have not confirmed that an under store has block ${block.id} of ${block.lengthBytes} B`,
@@ -180,9 +180,9 @@ export class Sources implements BlockReads {
     const askedMs = clock.monotonicMs();
     const known = this.#lookups.get(id);
     if (known !== undefined && askedMs - known.askedMs < LOOKUP_TTL_MS) return known.holders;
-    const holders = withTimeLimit(timers, LEADER_TIMEOUT_MS, (signal) =>
-      leader.placesOf(id, signal),
-    )
+    const holders = withTimeLimit((signal) => leader.placesOf(id, signal), LEADER_TIMEOUT_MS, {
+      timers,
+    })
       .catch(ignoring())
       .then((all) => (all ?? []).filter((one) => !isOwn(one)).slice(0, HOLDERS_MAX));
     this.#lookups.set(id, { holders, askedMs });

@@ -110,7 +110,9 @@ function notHere(blockId: BlockId): RockpoolError {
 async function locate({ blockId, ufs }: BlockRange, deps: ReadDeps): Promise<Located> {
   const ask = (signal?: AbortSignal) => deps.storeFiles.locate(blockId, signal);
   if (ufs !== null) return ask();
-  const located = await withTimeLimit(deps.timers, LOCATE_TIMEOUT_MS, ask).catch(ignoring());
+  const located = await withTimeLimit(ask, LOCATE_TIMEOUT_MS, { timers: deps.timers }).catch(
+    ignoring(),
+  );
   return located ?? { currentId: blockId, place: null };
 }
 

@@ -6,7 +6,6 @@
 
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { Semaphore } from "../../common/semaphore.ts";
 import {
   type AsyncCacheRequest,
   BlockWorker,
@@ -18,6 +17,7 @@ import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts"
 import { readBlockShape } from "../../rpc/read_messages.ts";
 import { bidi, type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
+import { Semaphore } from "../../world/concurrency.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";

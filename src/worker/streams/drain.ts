@@ -85,11 +85,11 @@ export class Drain {
     this.#state = "closed";
     const untilMs = clock.monotonicMs() + WRITERS_MS;
     while (counters.writesActive > 0 && clock.monotonicMs() < untilMs && !signal.aborted)
-      await sleep(timers, POLL_MS);
+      await sleep(POLL_MS, { timers });
     this.#state = "sealed";
     if (!mayHoldOnlyReplicas()) return;
     // Workers that stop together must not count on each other's replicas.
-    if (!signal.aborted) await orTimeout(timers, WRITERS_MS, confirm());
+    if (!signal.aborted) await orTimeout(confirm(), WRITERS_MS, { timers });
     await this.#persist(signal).catch((error: unknown) => {
       if (!isRockpoolError(error)) throw error;
     });
@@ -108,7 +108,7 @@ export class Drain {
       // The first call returns at once, so that even a short drain can name what is left.
       const request = { workerId, persists: this.#left !== null };
       const call = calls.unary(WorkerFarewell.methods.Drain, request, { signal });
-      const left = await orTimeout(timers, limitMs, call);
+      const left = await orTimeout(call, limitMs, { timers });
       if (left === null) return;
       this.#left = left;
       const nowMs = clock.monotonicMs();
@@ -118,7 +118,7 @@ export class Drain {
         onEvent({ kind: "draining", text: `Persisting ${filesText(count)} before the stop` });
         reportedMs = nowMs;
       }
-      await sleep(timers, POLL_MS);
+      await sleep(POLL_MS, { timers });
     }
   }
 }

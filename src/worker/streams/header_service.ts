@@ -61,7 +61,7 @@ export function storedHeadersTable({
   /** @returns null while the store does not answer */
   const briefly = async (mountId: bigint | undefined, fetch: () => Promise<ObjectHeaders>) => {
     if (clock.monotonicMs() < (failedMs.get(mountId) ?? -Infinity) + PAUSE_MS) return null;
-    const headers = await orTimeout(timers, WAIT_MS, fetch().catch(ignoring("UNAVAILABLE")));
+    const headers = await orTimeout(fetch().catch(ignoring("UNAVAILABLE")), WAIT_MS, { timers });
     if (headers === null) failedMs.set(mountId, clock.monotonicMs());
     return headers;
   };

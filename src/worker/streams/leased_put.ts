@@ -36,7 +36,7 @@ export class LeasedPut {
       this.cancel();
     });
     const etag = this.#etag.finally(() => this.#expiry?.cancel());
-    return orTimeout(this.#timers, RENEW_MS, etag);
+    return orTimeout(etag, RENEW_MS, { timers: this.#timers });
   }
 
   cancel(): void {

@@ -134,17 +134,21 @@ export class PersistBarrier {
    * @returns how many of them their store has rejected meanwhile
    */
   hurry(fileIds: readonly InodeId[]): Promise<number> {
-    return withTimeLimit(this.#parts.world.timers, HURRY_MS, async (givenUp) => {
-      await forEachOf(fileIds, WINDOW, (id) => this.#endDelay(id));
-      let count = 0;
-      try {
-        for await (const { error } of this.#failuresAmong({ givenUp }, fileIds))
-          if (!mayBeAway(error)) count++;
-      } catch (error) {
-        if (!isRockpoolError(error, "CANCELLED")) throw error;
-      }
-      return count;
-    });
+    return withTimeLimit(
+      async (givenUp) => {
+        await forEachOf(fileIds, WINDOW, (id) => this.#endDelay(id));
+        let count = 0;
+        try {
+          for await (const { error } of this.#failuresAmong({ givenUp }, fileIds))
+            if (!mayBeAway(error)) count++;
+        } catch (error) {
+          if (!isRockpoolError(error, "CANCELLED")) throw error;
+        }
+        return count;
+      },
+      HURRY_MS,
+      this.#parts.world,
+    );
   }
 
   /** Persists the files tied to a client. Its later deletes do not wait for rejected ones again. */

@@ -112,7 +112,7 @@ export class SuccessMarkers {
       const left = fileIds.filter((id) => state.view.persistRow(id) !== null).length;
       if (left < progress.left) progress = { left, atMs: nowMs };
       if (nowMs - progress.atMs >= OUTAGE_MAX_MS) return failed;
-      await asStoreWait(call, sleep(world.timers, backoffMs(attempt, RETRY)));
+      await asStoreWait(call, sleep(backoffMs(attempt, RETRY), world));
     }
   }
 

@@ -25,7 +25,7 @@ export type NamedStore = {
 function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | null> {
   const asked = store?.realRoot();
   if (asked === undefined) return Promise.resolve(null);
-  return orTimeout(timers, ANSWER_MS, asked).catch(ignoring());
+  return orTimeout(asked, ANSWER_MS, { timers }).catch(ignoring());
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT when the folder is, holds, or lies in a mounted one */

@@ -185,7 +185,7 @@ export class Mounter {
 
   /** A wrong address often leads to a host that never answers. */
   async #inTime<T>(answer: Promise<T>): Promise<T> {
-    if (await orTimeout(this.#parts.world.timers, STORE_WAIT_MS, Promise.allSettled([answer])))
+    if (await orTimeout(Promise.allSettled([answer]), STORE_WAIT_MS, this.#parts.world))
       return answer;
     throw new RockpoolError("UNAVAILABLE", `No answer within ${STORE_WAIT_MS} ms`);
   }
@@ -220,7 +220,7 @@ export class Mounter {
       const mounts = state.view.mounts();
       const row = mounts.at(path);
       if (row === null || path === "/" || pendingIn(state.view, mounts, row) === null) return;
-      await sleep(world.timers, LOOK_INTERVAL_MS);
+      await sleep(LOOK_INTERVAL_MS, world);
     }
   }
 

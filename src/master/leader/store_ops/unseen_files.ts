@@ -89,7 +89,7 @@ export class UnseenFiles {
       // Pending removals and files that were just written also cause differences, which soon
       // vanish.
       await this.#parts.intents.whenClear([ufsPath]);
-      if (attempt > 1) await sleep(this.#parts.world.timers, PAUSE_MS);
+      if (attempt > 1) await sleep(PAUSE_MS, this.#parts.world);
     }
   }
 
@@ -176,9 +176,9 @@ export class UnseenFiles {
     const look =
       this.#diskLooks.get(disk) ??
       orTimeout(
-        this.#parts.world.timers,
-        SILENCE_MAX_MS,
         disks.missingDisk(disk).finally(() => this.#diskLooks.delete(disk)),
+        SILENCE_MAX_MS,
+        this.#parts.world,
       );
     this.#diskLooks.set(disk, look);
     return look;

@@ -3,10 +3,11 @@
  * loaded.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
 import { childOf, type Path } from "../../../common/path.ts";
-import { Semaphore } from "../../../common/semaphore.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
+import { Semaphore } from "../../../world/concurrency.ts";
 import { decodeLinkFile, LINK_FILE_BYTES } from "../../model/posix/link_file.ts";
 import type { Finding } from "./difference.ts";
 import type { StoreDirectory } from "./store_directory.ts";

@@ -80,13 +80,13 @@ export async function isCutOff(probe: Probe, place: StorePlace, patienceMs: numb
   const { clock, timers } = probe.world;
   if (witnesses.length === 0) return false;
   const first = calls.reachesStore(suspect, place);
-  if (await orTimeout(timers, patienceMs, first)) return false;
+  if (await orTimeout(first, patienceMs, { timers })) return false;
   const begunMs = clock.monotonicMs();
   if (!(await isAnyTrue(witnesses.map((one) => calls.reachesStore(one, place))))) return false;
   await calls.ping(suspect); // a slow link delays its answers, too
   const limitMs = Math.max(patienceMs, OUTLIER_FACTOR * (clock.monotonicMs() - begunMs));
   const second = calls.reachesStore(suspect, place);
-  return !(await orTimeout(timers, limitMs, isAnyTrue([first, second])));
+  return !(await orTimeout(isAnyTrue([first, second]), limitMs, { timers }));
 }
 
 function isAnyTrue(answers: readonly Promise<boolean>[]): Promise<boolean> {

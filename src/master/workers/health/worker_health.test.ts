@@ -35,13 +35,13 @@ function fleetOf(count: number) {
     calls: {
       ping: async () => {},
       async reachesStore(worker) {
-        await sleep(time, Math.min(10_000, at(worker).storeMs));
+        await sleep(Math.min(10_000, at(worker).storeMs), { timers: time });
         return at(worker).storeMs < 10_000;
       },
       async compareLinks(_, { suspect, reference }, { factor, limitMinMs }) {
         const limitMs = Math.max(limitMinMs, factor * at(reference).linkMs);
         counts.probes++;
-        await sleep(time, at(reference).linkMs + Math.min(limitMs, at(suspect).linkMs));
+        await sleep(at(reference).linkMs + Math.min(limitMs, at(suspect).linkMs), { timers: time });
         return { isSlow: at(suspect).linkMs > limitMs, referenceBytesPerSecond: LINK_SPEED };
       },
     },

@@ -105,8 +105,10 @@ export class FileStates implements FileStatePort {
   async overwrittenBy(blockId: BlockId): Promise<readonly BlockId[]> {
     if (this.#clock.monotonicMs() < this.#silentUntilMs) return [];
     const request = { fileId: fileIdOfBlock(blockId) };
-    const answer = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
-      this.#calls.unary(UserRights.methods.GetOverwritten, request, { signal }),
+    const answer = await withTimeLimit(
+      (signal) => this.#calls.unary(UserRights.methods.GetOverwritten, request, { signal }),
+      ANSWER_MAX_MS,
+      { timers: this.#timers },
     ).catch(ignoring());
     return (answer?.blockIds ?? []) as readonly BlockId[]; // ids of the master
   }
@@ -125,8 +127,10 @@ export class FileStates implements FileStatePort {
 
   async #find(fileId: InodeId): Promise<Answer> {
     try {
-      const answer = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
-        this.#askLeader(fileId, signal),
+      const answer = await withTimeLimit(
+        (signal) => this.#askLeader(fileId, signal),
+        ANSWER_MAX_MS,
+        { timers: this.#timers },
       );
       if (answer.state !== "safe") this.#remember(fileId, answer);
       return answer;

@@ -3,12 +3,12 @@
  * other calls hardly differ from those of the TypeScript client.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FileSystem } from "../../../../src/client/file_system.ts";
 import type { MasterPort, WorkerPort } from "../../../../src/client/ports.ts";
 import type { WorkerNetAddress } from "../../../../src/common/file_facts.ts";
-import { Semaphore } from "../../../../src/common/semaphore.ts";
 import {
   BlockWorker,
   RequestType,
@@ -21,6 +21,7 @@ import {
   WritePType,
 } from "../../../../src/proto/gen/file_system_master.ts";
 import type { BidiCall } from "../../../../src/rpc/channel.ts";
+import { Semaphore } from "../../../../src/world/concurrency.ts";
 import { BLOCK_BYTES, bytesOf, halvesOf } from "../contract/content.ts";
 import { isThrough, type Operation, type Result } from "../contract/history.ts";
 import { clientFrontEnd, type FrontEnd, failureOf } from "./client.ts";

@@ -2,10 +2,11 @@
  * Operations through the mount, as the system calls of a program.
  * @module
  */
+
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TO_END } from "../../../../src/common/file_lock.ts";
-import { Semaphore } from "../../../../src/common/semaphore.ts";
+import { Semaphore } from "../../../../src/world/concurrency.ts";
 import {
   ABSENT,
   bytesOf,
