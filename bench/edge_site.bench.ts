@@ -4,7 +4,7 @@
  * - `latency`: a Worker in workerd with a client for each request, 25 ms from the cluster and from
  *   MinIO, whose first byte takes 30 ms more. The least time of seven tries counts.
  * - `scaling`: throughput with one and three workers whose links carry 10 MB/s, as the leader's does.
- * - `cpu`: the leader's CPU for each GB, in reads of 2 and 8 MiB.
+ * - `cpu`: the leader's CPU for each GB, in cached reads of 2 and 8 MiB, and cold ones of 8 MiB.
  * - `memory`: what 1,000 paused downloads through the leader add to its memory.
  *
  * `--parts=latency,cpu` selects parts.
@@ -167,7 +167,7 @@ async function throughput({ cluster, files, masters, token, webPort }: Site, wor
     const { origin, pathname, search } = new URL(String(url));
     return plain(`${links.get(origin)}${pathname}${search}`, init);
   };
-  const [reads, startedMs] = [count * workers, performance.now()];
+  const [reads, startedMs] = [(count * workers) / 2, performance.now()];
   await inParallel(reads, 8 * workers, async () => {
     const client = edge.connect({ masters, token });
     await client.read(`/${Math.floor(Math.random() * count)}`).finally(() => client.close());
@@ -203,6 +203,20 @@ async function cpu({ cluster, files, masters, token }: Site) {
   return rows;
 }
 
+async function coldCpu({ cluster, files, masters, token }: Site) {
+  const [count, length, bytes] = [8, 8 * MIB, randomBytes(128 * MIB)];
+  await inParallel(count, 2, (at) => files.writeFile(`/${at}`, bytes, { writeType: "THROUGH" }));
+  const pid = cluster.pid("master", 1);
+  const beforeMs = cpuMs(pid);
+  await inParallel(count, 2, async (at) => {
+    for (let offset = 0; offset < bytes.length; offset += length) {
+      const client = edge.connect({ masters, token });
+      await client.read(`/${at}`, { offset, length }).finally(() => client.close());
+    }
+  });
+  return ((cpuMs(pid) - beforeMs) * 1e6) / (count * bytes.length);
+}
+
 async function memory({ cluster, files, masters, signed, token }: Site) {
   await files.writeFile("/film", randomBytes(32 * MIB));
   const pid = cluster.pid("master", 1);
@@ -223,7 +237,11 @@ async function memory({ cluster, files, masters, signed, token }: Site) {
 const PARTS = {
   latency: () => withSite(1, latency),
   scaling,
-  cpu: () => withSite(2, cpu),
+  cpu: () =>
+    withSite(2, async (site) => ({
+      cached: await cpu(site),
+      coldSecondsPerGB: await coldCpu(site),
+    })),
   memory: () => withSite(1, memory),
 };
 

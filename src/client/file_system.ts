@@ -21,6 +21,7 @@ import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
 import { parsePath } from "../common/path.ts";
+import { byOwnership } from "../common/placement.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import { Semaphore, Semaphores } from "../world/concurrency.ts";
@@ -640,6 +641,12 @@ export class FileSystem {
   /** Live workers, also those that are silent at the moment. */
   async workers(options: CallOptions = {}): Promise<readonly WorkerStatus[]> {
     return (await this.workerReport(options)).filter(({ isLive }) => isLive);
+  }
+
+  /** @internal The worker that fetches a block from the under store. */
+  async ownerOf(blockId: bigint): Promise<WorkerStatus["address"] | undefined> {
+    const live = (await this.#context.workers.owners(null)).filter(({ isLive }) => isLive);
+    return byOwnership(blockId, live)[0]?.address;
   }
 
   /** Live and lost workers; only live ones when the masters support no report. */

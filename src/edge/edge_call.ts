@@ -6,7 +6,7 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
-import type { CrcJoiner } from "../kernels/crc_combine.ts";
+import { crcOf, piecesOf } from "./chunks.ts";
 import { Credit, cancelled } from "./credit.ts";
 import {
   type Crc,
@@ -31,7 +31,6 @@ const UPLOAD_FRAMES_MAX = 4096;
 export type CallDeps = {
   readonly wire: EdgeWire;
   readonly crc: Crc;
-  readonly joiner: CrcJoiner;
   readonly counters: EdgeCounters;
 };
 
@@ -88,13 +87,6 @@ export class EdgeCall {
     return true;
   }
 
-  /**
-   * Checks a chunk against its stored checksums. @throws RockpoolError UNAVAILABLE when they differ
-   */
-  verify(chunk: EdgeChunk, path: string): void {
-    verifyChunk(chunk, path, this.#deps.crc);
-  }
-
   /** Sends a JSON document. By default this is the last frame. */
   async reply(document: unknown, isLast = true): Promise<void> {
     await this.whenRoom();
@@ -118,19 +110,18 @@ export class EdgeCall {
 
   /** Sends part of a file, beginning at an offset, in as many frames as necessary. */
   async chunk(chunk: EdgeChunk, offsetBytes: number): Promise<void> {
-    const { crc, joiner, counters, wire } = this.#deps;
+    const { crc, counters, wire } = this.#deps;
     let at = 0;
-    for (const { lengthBytes, sum } of piecesOf(chunk, this.frameBytes, joiner)) {
+    for (const piece of piecesOf(chunk, this.frameBytes)) {
+      const lengthBytes = piece.bytes.length;
       await this.credit.spend(lengthBytes, this.signal);
       await this.whenRoom();
-      const payload = chunk.bytes.subarray(at, at + lengthBytes);
       const argument = (offsetBytes + at) % 2 ** 32;
       const header = emptyFrame({ type: FRAME.data, id: this.id, argument }, 0);
       const sealed = crc(header.subarray(0, SEALED_HEADER_BYTES));
-      const whole = sum === null ? crc(payload, sealed) : joiner.join(sealed, sum, lengthBytes);
-      new DataView(header.buffer).setUint32(SEALED_HEADER_BYTES, whole, true);
-      if (sum !== null) counters.bytesWithStoredChecksums += lengthBytes;
-      wire.send(header, payload);
+      new DataView(header.buffer).setUint32(SEALED_HEADER_BYTES, crcOf(piece, sealed), true);
+      if (piece.crcs !== null) counters.bytesWithStoredChecksums += lengthBytes;
+      wire.send(header, piece.bytes);
       counters.bytesSent += HEADER_BYTES + lengthBytes;
       at += lengthBytes;
     }
@@ -208,47 +199,6 @@ export class EdgeCall {
     this.#deps.wire.send(frame);
     this.#deps.counters.bytesSent += frame.length;
   }
-}
-
-/** @throws RockpoolError UNAVAILABLE when a chunk differs from its stored checksums */
-export function verifyChunk({ bytes, sums }: EdgeChunk, path: string, crcOf: Crc): void {
-  let at = 0;
-  for (const { lengthBytes, crc } of sums ?? []) {
-    if (crcOf(bytes.subarray(at, at + lengthBytes)) !== crc)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `Bytes of ${path} were damaged on their way from a worker`,
-        "Ask again",
-      );
-    at += lengthBytes;
-  }
-}
-
-/**
- * Splits a chunk into payloads of frames, each with as many whole stretches as fit. Their checksums
- * are computed from the stored ones.
- */
-export function* piecesOf(
-  { bytes, sums }: EdgeChunk,
-  frameBytes: number,
-  joiner: CrcJoiner,
-): Generator<{ readonly lengthBytes: number; readonly sum: number | null }> {
-  let lengthBytes = 0;
-  let sum = 0;
-  for (const next of sums ?? [{ lengthBytes: bytes.length, crc: null }]) {
-    if (lengthBytes > 0 && lengthBytes + next.lengthBytes > frameBytes) {
-      yield { lengthBytes, sum };
-      lengthBytes = 0;
-      sum = 0;
-    }
-    if (next.crc !== null && next.lengthBytes <= frameBytes) {
-      sum = joiner.join(sum, next.crc, next.lengthBytes);
-      lengthBytes += next.lengthBytes;
-    } else
-      for (let rest = next.lengthBytes; rest > 0; rest -= frameBytes)
-        yield { lengthBytes: Math.min(rest, frameBytes), sum: null };
-  }
-  if (lengthBytes > 0) yield { lengthBytes, sum };
 }
 
 export function badRequest(what: string): RockpoolError {

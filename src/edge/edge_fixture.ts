@@ -3,7 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
-import { CrcJoiner } from "../kernels/crc_combine.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import { crc32c } from "../kernels/fallback.ts";
 import { decodeFrame, encodeFrame, FRAME, type Frame } from "./frame.ts";
 import { MemoryBudget } from "./memory_budget.ts";
@@ -17,15 +17,12 @@ import {
   type EdgeWire,
   type EdgeWriteOptions,
   edgeCounters,
-  type Sum,
 } from "./ports.ts";
 import { EdgeSession } from "./session.ts";
 import { STRETCH_BYTES, STRETCH_HEADER_BYTES, writeStretchHeader } from "./stretches.ts";
 import { identify } from "./tokens.ts";
 import { Watches } from "./watches.ts";
 import type { EdgeStatus } from "./words.ts";
-
-const PAGE_BYTES = 65536;
 
 export function statusOf(path: string, lengthBytes: number): EdgeStatus {
   return {
@@ -34,15 +31,6 @@ export function statusOf(path: string, lengthBytes: number): EdgeStatus {
     ...{ createdMs: 1, modifiedMs: 2, owner: "o", group: "g", mode: 0o644 },
     ...{ persistence: "PERSISTED", cachedPercent: 100, etag: `"${lengthBytes}"` },
   };
-}
-
-function pageSums(bytes: Uint8Array): readonly Sum[] {
-  const sums: Sum[] = [];
-  for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
-    const page = bytes.subarray(at, at + PAGE_BYTES);
-    sums.push({ lengthBytes: page.length, crc: crc32c(page) });
-  }
-  return sums;
 }
 
 /** The body that a worker sends for part of a block, with checksums. */
@@ -72,7 +60,7 @@ export class MemoryFiles implements EdgeFiles {
   chunkBytes = 1 << 20;
   hasSums = false;
   /** Cached checksums of chunks, by file and offset. A worker computes them only once, too. */
-  readonly #sums = new Map<Uint8Array, Map<string, readonly Sum[]>>();
+  readonly #sums = new Map<Uint8Array, Map<string, Uint32Array>>();
   /** If set, every call throws this. */
   failure: Error | null = null;
 
@@ -83,10 +71,10 @@ export class MemoryFiles implements EdgeFiles {
     return bytes;
   }
 
-  #sumsOf(file: Uint8Array, piece: Uint8Array, at: number): readonly Sum[] {
-    const known = this.#sums.get(file) ?? new Map<string, readonly Sum[]>();
+  #sumsOf(file: Uint8Array, piece: Uint8Array, at: number): Uint32Array {
+    const known = this.#sums.get(file) ?? new Map<string, Uint32Array>();
     this.#sums.set(file, known);
-    const sums = known.get(`${at} ${piece.length}`) ?? pageSums(piece);
+    const sums = known.get(`${at} ${piece.length}`) ?? dataPlane().kernel.pageCrcs(piece);
     known.set(`${at} ${piece.length}`, sums);
     return sums;
   }
@@ -116,12 +104,12 @@ export class MemoryFiles implements EdgeFiles {
       version: status.etag,
       headers: async () => this.headers.get(path) ?? {},
       places: () => ({ status, blocks: [] }),
-      placesOf: () => [],
+      placesOf: async () => [],
       async *chunks(offset, length, signal) {
         for (let at = offset; at < offset + length; at += chunkBytes) {
           signal.throwIfAborted();
           const piece = bytes.subarray(at, Math.min(at + chunkBytes, offset + length));
-          yield { bytes: piece, sums: hasSums ? sumsOf(piece, at) : null };
+          yield { bytes: piece, crcs: hasSums ? sumsOf(piece, at) : null };
         }
       },
     };
@@ -200,7 +188,6 @@ export class TestClient {
       nowMs: () => this.nowMs,
       onEvent: (event) => this.events.push(event),
       crc: crc32c,
-      joiner: new CrcJoiner(),
       counters: this.counters,
     });
   }

@@ -1,12 +1,11 @@
 /**
  * `GET /edge/files/PATH`: a file for any HTTP client. The token is in `Authorization`, or in the
- * query of a link. Such clients check no checksums, so each chunk is verified before it is sent.
+ * query of a link.
  * @module
  */
 import { isRockpoolError, type RockpoolError } from "../common/errors.ts";
 import { plainText, type WebReply, type WebRequest } from "../web/server.ts";
-import { verifyChunk } from "./edge_call.ts";
-import { type Crc, FILES_PATH } from "./frame.ts";
+import { FILES_PATH } from "./frame.ts";
 import {
   type Answer,
   answerOf,
@@ -24,7 +23,6 @@ import { bearerOf } from "./tokens.ts";
 
 type Deps = {
   readonly target: () => CallTarget;
-  readonly crc: Crc;
   readonly counters: EdgeCounters;
 };
 
@@ -33,7 +31,7 @@ async function* bodyOf(
   { body }: Answer,
   first: OpenRead,
   reopen: (span: Span) => Promise<OpenRead>,
-  { crc, counters }: Deps,
+  { counters }: Deps,
 ) {
   let unused: OpenRead | null = first;
   for (const part of body) {
@@ -46,7 +44,6 @@ async function* bodyOf(
     unused = null;
     try {
       for await (const chunk of read.chunks) {
-        verifyChunk(chunk, read.head.status.path, crc);
         counters.bytesSent += chunk.bytes.length;
         yield chunk.bytes;
       }

@@ -1,29 +1,27 @@
 /**
  * Serves single calls on a standby or a worker. The leader checks the token and the permissions,
- * and names the version, so the answer is the leader's own. The bytes come from this worker or from
- * the others, and only as a last resort through the leader.
+ * and names the version, so the answer is the leader's own. A long range then comes from the
+ * workers, and outlasts both its token and that leader.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import type { FileStatus } from "../client/file_status.ts";
+import { isRockpoolError } from "../common/errors.ts";
+import type { ClusterReader } from "./cluster_reader.ts";
 import type { LeaderLink, LeaderReply } from "./leader_link.ts";
-import { downloadBytes, type MemoryBudget, paced } from "./memory_budget.ts";
-import { endedEarly, type OpenRead } from "./open_read.ts";
-import type { EdgeChunk } from "./ports.ts";
+import { type MemoryBudget, paced } from "./memory_budget.ts";
+import { headOnly, type OpenRead, startDownload } from "./open_read.ts";
+import type { EdgeChunks } from "./ports.ts";
 import type { Caller, SingleCalls } from "./single_calls.ts";
-import type { EdgeStatus, Place, ReadHead, ReadRequest } from "./words.ts";
+import { versionOf } from "./status.ts";
+import type { EdgeStatus, ReadHead, ReadRequest } from "./words.ts";
 
-/** Reads a range of the block with a signed URL. @throws RockpoolError when it cannot */
-export type BlockSource = (
-  url: URL,
-  startBytes: number,
-  lengthBytes: number,
-  signal: AbortSignal,
-) => AsyncIterable<EdgeChunk>;
+/** Up to here, relaying costs the leader less than another look-up of the file. */
+const RELAYED_BYTES_MAX = 64 * 1024;
 
 export type ForwardingDeps = {
   readonly leader: Pick<LeaderLink, "ask">;
   readonly memory: MemoryBudget;
-  readonly blocks: BlockSource;
+  readonly reader: ClusterReader;
 };
 
 export class ForwardedCalls implements SingleCalls {
@@ -41,59 +39,46 @@ export class ForwardedCalls implements SingleCalls {
 
   async read(caller: Caller, request: ReadRequest): Promise<OpenRead> {
     const { leader, memory } = this.#deps;
-    const first = await leader.ask<ReadHead>(caller, { directAbove: 0, ...request });
-    const { places, ...head } = first.result;
-    if (places !== undefined && request.directAbove !== undefined) {
-      first.close();
-      return { head: first.result, chunks: [], close: async () => {} };
-    }
-    try {
-      const release = memory.forTransfer(downloadBytes(head.length));
-      const chunks = this.#chunks(caller, request.path, first);
-      const close = async () => {
-        await chunks.return().finally(release);
-        first.close();
-      };
-      return { head, chunks, close };
-    } catch (error) {
-      first.close();
+    const reply = await leader.ask<ReadHead>(caller, { ...request, dataUpTo: RELAYED_BYTES_MAX });
+    const head = reply.result;
+    const hasData = head.places === undefined && head.length <= (request.dataUpTo ?? Infinity);
+    const isRelayed = hasData && head.length <= RELAYED_BYTES_MAX;
+    if (!isRelayed) reply.close();
+    if (!hasData) return headOnly(head);
+    const chunks = isRelayed ? relayed(reply) : this.#fromWorkers(caller, head);
+    return startDownload(head, chunks, memory).catch((error: unknown) => {
+      reply.close();
       throw error;
-    }
+    });
   }
 
-  async *#chunks(caller: Caller, path: string, first: LeaderReply<ReadHead>) {
-    const { status, version = "", offset, length } = first.result;
-    const same = { op: "read", path, id: status.id, version } as const;
-    const end = offset + length;
+  /** The leader relays the bytes that this process cannot get, or says why nobody can. */
+  async *#fromWorkers(caller: Caller, head: ReadHead): EdgeChunks {
+    const { leader, memory, reader } = this.#deps;
+    const { status, version = "", offset, length } = head;
+    const { signal } = caller;
     let at = offset;
-    for (let reply = first; ; ) {
-      const { places } = reply.result;
-      let isDirect = true;
-      try {
-        for await (const chunk of places ? this.#placed(places, caller.signal) : reply.chunks) {
-          at += chunk.bytes.length;
-          yield chunk;
-        }
-      } catch (error) {
-        if (places === undefined || !isRockpoolError(error)) throw error;
-        isDirect = false;
-      } finally {
-        reply.close();
+    try {
+      const isNamed = (file: FileStatus) => versionOf(file) === version;
+      const file = await reader.find(BigInt(status.id), isNamed, signal);
+      const read = (from: number, count: number) => reader.read(file, from, count, signal);
+      for await (const chunk of paced({ memory, read }, offset, length)) {
+        at += chunk.bytes.length;
+        yield chunk;
       }
-      if (at === end) return;
-      if (places === undefined) throw endedEarly(path, at, end);
-      const rest = { offset: at, length: end - at, ...(isDirect && { directAbove: 0 }) };
-      reply = await this.#deps.leader.ask(caller, { ...same, ...rest });
+    } catch (error) {
+      if (!isRockpoolError(error) || signal.aborted) throw error;
+      const same = { op: "read", path: status.path, id: status.id, version } as const;
+      const rest = { offset: at, length: offset + length - at };
+      yield* relayed(await leader.ask(caller, { ...same, ...rest }));
     }
   }
+}
 
-  async *#placed(places: readonly Place[], signal: AbortSignal) {
-    const { memory, blocks } = this.#deps;
-    for (const { urls, start, length } of places) {
-      const [url] = urls;
-      if (url === undefined) throw new RockpoolError("UNAVAILABLE", "A block is on no worker");
-      const read = (at: number, count: number) => blocks(new URL(url), at, count, signal);
-      yield* paced({ memory, read }, start, length);
-    }
+async function* relayed(reply: LeaderReply<unknown>): EdgeChunks {
+  try {
+    yield* reply.chunks;
+  } finally {
+    reply.close();
   }
 }

@@ -14,7 +14,7 @@
  *     16            payload
  *
  * So a frame's checksum can be computed from the header and the stored checksum of the payload,
- * without reading the payload again (`src/kernels/crc_combine.ts`). A frame with any damaged byte
+ * without reading the payload again (`src/edge/chunks.ts`). A frame with any damaged byte
  * is rejected.
  * @module
  */

@@ -12,7 +12,7 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { RoundTrips } from "../common/round_trips.ts";
-import { CrcJoiner } from "../kernels/crc_combine.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import type { Clock, Timer, Timers } from "../world/ports.ts";
 import { CLOSE, HEADER_BYTES, PAYLOAD_BYTES_MAX, SUBPROTOCOL } from "./frame.ts";
@@ -123,7 +123,11 @@ class SocketWire implements EdgeWire {
     const stream = this.#stream;
     stream.cork();
     stream.write(Buffer.concat([messageHead(bytes.length + payload.length), bytes]));
-    stream.write(payload, () => this.#wake());
+    const kept = dataPlane().pool.share(payload);
+    stream.write(payload, () => {
+      kept?.release();
+      this.#wake();
+    });
     stream.uncork();
   }
 
@@ -173,7 +177,6 @@ export class EdgeGateway {
   readonly #options: GatewayOptions;
   readonly #server: WebSocketServer;
   readonly #sessions = new Set<EdgeSession>();
-  readonly #joiner = new CrcJoiner();
   readonly counters: EdgeCounters = edgeCounters();
   readonly watches = new Watches();
   /** Serves single calls while this master leads. */
@@ -282,7 +285,6 @@ export class EdgeGateway {
         counters: this.counters,
       },
       crc: (bytes, seed) => kernels.crc32c(bytes, seed),
-      joiner: this.#joiner,
       admit: (given) => this.#admit(given),
       isValid: (given, identity) => this.#isValid(given, identity),
       nowMs: () => clock.monotonicMs(),

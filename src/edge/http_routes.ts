@@ -6,9 +6,9 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
-import type { CrcJoiner } from "../kernels/crc_combine.ts";
+import { copyOf } from "../kernels/copy_bytes.ts";
 import { readBytes, type WebHandler, type WebReply, type WebRequest } from "../web/server.ts";
-import { piecesOf } from "./edge_call.ts";
+import { stretchesOf } from "./chunks.ts";
 import { fileFailure, fileReply } from "./file_route.ts";
 import { type Crc, EDGE_PATH, FILES_PATH } from "./frame.ts";
 import { EXPOSED_HEADERS } from "./http_rules.ts";
@@ -17,13 +17,7 @@ import type { OpenRead } from "./open_read.ts";
 import { parseSingleCall } from "./parse_request.ts";
 import type { EdgeCounters, EdgeGatewayEvent } from "./ports.ts";
 import { type CallTarget, failureOf, publicError } from "./single_calls.ts";
-import {
-  documentStretch,
-  STRETCH_BYTES,
-  STRETCH_HEADER_BYTES,
-  STRETCHES_TYPE,
-  writeStretchHeader,
-} from "./stretches.ts";
+import { documentStretch, STRETCHES_TYPE } from "./stretches.ts";
 import { bearerOf } from "./tokens.ts";
 
 const CALL_BYTES_MAX = 32 * 1024;
@@ -34,7 +28,6 @@ export type RouteDeps = {
   readonly target: () => CallTarget;
   readonly memory: MemoryBudget;
   readonly crc: Crc;
-  readonly joiner: CrcJoiner;
   readonly counters: EdgeCounters;
   /** Checks `Host` and `Origin`. @returns why the request is refused; null when it is allowed */
   readonly refusalOf: (headers: WebRequest["headers"]) => string | null;
@@ -46,28 +39,18 @@ const stretchesReply = (body: WebReply["body"]): WebReply => ({
   headers: { "cache-control": "no-store, no-transform" },
 });
 
-async function* stretchesOf(first: Uint8Array, { chunks }: OpenRead, deps: RouteDeps) {
-  const { crc, joiner, counters } = deps;
+async function* bodyOf(first: Uint8Array, { chunks }: OpenRead, { counters }: RouteDeps) {
   yield [first];
   for await (const chunk of chunks) {
-    const parts: Uint8Array[] = [];
-    let at = 0;
-    for (const { lengthBytes, sum } of piecesOf(chunk, STRETCH_BYTES, joiner)) {
-      const bytes = chunk.bytes.subarray(at, at + lengthBytes);
-      const header = Buffer.allocUnsafe(STRETCH_HEADER_BYTES);
-      writeStretchHeader(header, 0, lengthBytes, sum ?? crc(bytes));
-      parts.push(header, bytes);
-      if (sum !== null) counters.bytesWithStoredChecksums += lengthBytes;
-      at += lengthBytes;
-    }
-    counters.bytesSent += at;
-    yield parts;
+    counters.bytesSent += chunk.bytes.length;
+    if (chunk.crcs !== null) counters.bytesWithStoredChecksums += chunk.bytes.length;
+    yield stretchesOf(chunk);
   }
 }
 
-async function callReply(web: WebRequest, deps: RouteDeps): Promise<WebReply> {
+async function callReply(web: WebRequest, body: Buffer, deps: RouteDeps): Promise<WebReply> {
   const { crc } = deps;
-  const call = parseSingleCall(await readBytes(web.body, CALL_BYTES_MAX), crc);
+  const call = parseSingleCall(body, crc);
   const { request, token = bearerOf(web.headers), isForwarded = false } = call;
   const caller = { token, isForwarded, signal: web.signal };
   const { calls, routing } = deps.target();
@@ -77,12 +60,12 @@ async function callReply(web: WebRequest, deps: RouteDeps): Promise<WebReply> {
   }
   const read = await calls.read(caller, request);
   const { head, close } = read;
-  const pieces = stretchesOf(documentStretch({ ...routing, result: head }, crc), read, deps);
+  const pieces = bodyOf(documentStretch({ ...routing, result: head }, crc), read, deps);
   if (head.places === undefined && head.length > JOINED_BYTES_MAX)
     return stretchesReply({ pieces, close });
   try {
     const parts: Uint8Array[] = [];
-    for await (const some of pieces) parts.push(Buffer.concat(some));
+    for await (const some of pieces) parts.push(copyOf(...some));
     return stretchesReply(Buffer.concat(parts));
   } finally {
     await close();
@@ -109,8 +92,10 @@ export function edgeRoutes(deps: RouteDeps): WebHandler {
         onEvent({ kind: "edgeRefused", peer, reason });
         throw new RockpoolError("PERMISSION_DENIED", reason);
       }
+      // Until its request is whole, a connection stays under the port's limit, which evicts it.
+      const body = isCall ? await readBytes(request.body, CALL_BYTES_MAX) : null;
       request.meter?.(deps.memory.forConnection());
-      return await (isCall ? callReply(request, deps) : fileReply(request, deps));
+      return await (body ? callReply(request, body, deps) : fileReply(request, deps));
     } catch (thrown) {
       if (request.signal.aborted) throw thrown;
       counters.failures++;

@@ -7,13 +7,18 @@ import { Agent, type IncomingMessage, request as send } from "node:http";
 import type { Duplex } from "node:stream";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { formatHostPort, type HostPort } from "../conf/key_spec.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import { dial } from "../tls/dial.ts";
+import { crcOf } from "./chunks.ts";
 import { type Crc, EDGE_PATH, PROTOCOL_VERSION } from "./frame.ts";
 import { Overloaded } from "./memory_budget.ts";
-import type { EdgeChunk } from "./ports.ts";
+import type { EdgeChunk, EdgeChunks } from "./ports.ts";
 import type { Caller } from "./single_calls.ts";
 import { ChecksummedChunkReader, documentStretch } from "./stretches.ts";
 import type { EdgeFailure, SingleAnswer, SingleCall } from "./words.ts";
+
+/** A call may wait long for a store, so it has no timeout. It ends when another master leads. */
+const LEADER_CHECK_MS = 1000;
 
 export type LeaderReply<T> = {
   readonly result: T;
@@ -22,7 +27,7 @@ export type LeaderReply<T> = {
 };
 
 export type LinkOptions = {
-  /** The leader's web port; null when none is known. */
+  /** The leader's web port, which may be that of this process; null when none is known. */
   readonly leader: () => HostPort | null | Promise<HostPort | null>;
   /** Called when that master has not answered as the leader. */
   readonly onDoubt?: () => void;
@@ -39,7 +44,7 @@ function errorOf({ status, message, remedy, isFinal }: EdgeFailure): RockpoolErr
   return new RockpoolError(status as StatusName, message, remedy); // the leader's own
 }
 
-async function* chunksOf(body: IncomingMessage): AsyncGenerator<EdgeChunk, void, undefined> {
+async function* chunksOf(body: IncomingMessage): EdgeChunks {
   const reader = new ChecksummedChunkReader(Buffer.allocUnsafeSlow);
   for await (const piece of body as AsyncIterable<Buffer>)
     for (let at = 0; at < piece.length; ) {
@@ -48,8 +53,9 @@ async function* chunksOf(body: IncomingMessage): AsyncGenerator<EdgeChunk, void,
       at += count;
       const stretch = reader.arrived(room.subarray(0, count));
       if (stretch === null) continue;
-      const { bytes, crc } = stretch;
-      yield { bytes, sums: [{ lengthBytes: bytes.length, crc }] };
+      const chunk = { bytes: stretch.bytes, crcs: dataPlane().kernel.pageCrcs(stretch.bytes) };
+      if (crcOf(chunk) !== stretch.crc) throw unreachable("its answer is damaged");
+      yield chunk;
     }
 }
 
@@ -115,15 +121,28 @@ export class LeaderLink {
     });
     outgoing.on("error", () => undefined); // once the answer has begun, its body reports it
     outgoing.end(documentStretch(call, this.#options.crc));
-    const [body] = (await once(outgoing, "response")) as [IncomingMessage];
+    const watch = setInterval(async () => {
+      const isReplaced = await this.#isReplaced(leader);
+      if (isReplaced && !isAnswered) outgoing.destroy(new Error("another master leads"));
+    }, LEADER_CHECK_MS);
+    let isAnswered = false;
+    const [body] = (await once(outgoing, "response").finally(() => {
+      isAnswered = true;
+      clearInterval(watch);
+    })) as [IncomingMessage];
     if (body.statusCode === 200) return body;
     body.destroy();
     throw new Error(`it answers ${body.statusCode}`);
   }
 
+  async #isReplaced(leader: HostPort): Promise<boolean> {
+    this.#options.onDoubt?.();
+    const now = await this.#options.leader();
+    return now !== null && formatHostPort(now) !== formatHostPort(leader);
+  }
+
   #documentOf<T>(chunk: EdgeChunk | undefined): SingleAnswer<T> {
-    if (!chunk || chunk.sums?.[0]?.crc !== this.#options.crc(chunk.bytes))
-      throw new Error("its answer is damaged");
+    if (chunk === undefined) throw new Error("its answer is empty");
     return JSON.parse(new TextDecoder().decode(chunk.bytes)); // verified, and the leader's own
   }
 

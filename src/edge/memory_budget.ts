@@ -7,14 +7,14 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
-import type { EdgeChunk } from "./ports.ts";
+import type { EdgeChunks } from "./ports.ts";
 import { STRETCH_BYTES } from "./stretches.ts";
 
 const MIB = 1024 * 1024;
 /** A socket with its TLS state and its parser. */
 export const CONNECTION_BYTES = 64 * 1024;
-/** Bytes that a stream from a worker may send before its reader takes any. */
-const READ_AHEAD_BYTES = 4 * MIB;
+/** The window of a stream from a worker, and the chunk that is being sent. */
+const READ_AHEAD_BYTES = 5 * MIB;
 const READ_AHEAD_SHARE = 1 / 4;
 const TRANSFER_SHARE = 15 / 16;
 
@@ -78,9 +78,9 @@ export class MemoryBudget {
   }
 }
 
-export type Pacing<T = EdgeChunk> = {
+export type Pacing = {
   readonly memory: MemoryBudget;
-  readonly read: (offsetBytes: number, lengthBytes: number) => AsyncIterable<T>;
+  readonly read: (offsetBytes: number, lengthBytes: number) => EdgeChunks;
   /** Resolves when the consumer has let go of earlier chunks, if it keeps them for a while. */
   readonly flushed?: (() => Promise<void>) | undefined;
 };
@@ -92,11 +92,11 @@ export const downloadBytes = (lengthBytes: number) => Math.min(lengthBytes, STRE
  * Reads a range as one stream while memory is ample. Otherwise it reads one stretch at a time, so
  * that a slow client holds that stretch, and nothing at its source.
  */
-export async function* paced<T>(
-  { memory, read, flushed }: Pacing<T>,
+export async function* paced(
+  { memory, read, flushed }: Pacing,
   offsetBytes: number,
   lengthBytes: number,
-): AsyncGenerator<T, void, undefined> {
+): EdgeChunks {
   const end = offsetBytes + lengthBytes;
   for (let at = offsetBytes; at < end; ) {
     const release = end - at > STRETCH_BYTES ? memory.forReadAhead() : null;

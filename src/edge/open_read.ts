@@ -5,7 +5,7 @@
 import { RockpoolError } from "../common/errors.ts";
 import { planOf, type Span } from "./http_rules.ts";
 import { downloadBytes, type MemoryBudget, paced } from "./memory_budget.ts";
-import type { EdgeChunk, EdgeFile, EdgeFiles } from "./ports.ts";
+import type { EdgeChunk, EdgeChunks, EdgeFile, EdgeFiles } from "./ports.ts";
 import type { EdgeStatus, ReadHead, ReadRequest } from "./words.ts";
 
 /** Workers are named for so many bytes. Then the client asks again, and is checked again. */
@@ -53,14 +53,13 @@ async function openVersion({ path, id, version, etag }: ReadRequest, { files, us
   return file;
 }
 
-async function* exactChunks(file: EdgeFile, { offset, length }: Span, deps: ReadDeps) {
-  const read = (at: number, count: number) => file.chunks(at, count, deps.signal);
+async function* exactChunks({ status, offset, length }: ReadHead, chunks: EdgeChunks): EdgeChunks {
   let at = offset;
-  for await (const chunk of paced({ ...deps, read }, offset, length)) {
+  for await (const chunk of chunks) {
     at += chunk.bytes.length;
     yield chunk;
   }
-  if (at !== offset + length) throw endedEarly(file.status.path, at, offset + length);
+  if (at !== offset + length) throw endedEarly(status.path, at, offset + length);
 }
 
 /** A generator whose first value was taken already. */
@@ -69,33 +68,48 @@ async function* resumed<T>(taken: T[], rest: AsyncIterable<T>) {
   yield* rest;
 }
 
-/**
- * Reads the first chunk, too. HTTP can report a failure only before its body, and a worker that has
- * fetched an object knows its headers without another request to the store.
- */
-export async function openRead(request: ReadRequest, deps: ReadDeps): Promise<OpenRead> {
-  const file = await openVersion(request, deps);
-  const { status, version } = file;
-  const span = spanOf(request, status);
-  const describe = async (): Promise<ReadHead> => ({
-    ...{ status, version, ...span },
-    ...(request.headers && { headers: await file.headers() }),
-  });
-  const isDirect = span.length > (request.directAbove ?? Infinity);
-  const places = isDirect
-    ? file.placesOf(span.offset, Math.min(span.length, PLACED_BYTES_MAX))
-    : [];
-  if (places.length > 0)
-    return { head: { ...(await describe()), places }, chunks: [], close: async () => {} };
-  const release = deps.memory.forTransfer(downloadBytes(span.length));
-  const rest = exactChunks(file, span, deps);
+export const headOnly = (head: ReadHead): OpenRead => ({ head, chunks: [], close: async () => {} });
+
+/** Admits a read, and takes its first chunk: HTTP can report a failure only before its body. */
+export async function startDownload(
+  head: ReadHead,
+  chunks: EdgeChunks,
+  memory: MemoryBudget,
+): Promise<OpenRead> {
+  const release = memory.forTransfer(downloadBytes(head.length));
+  const rest = exactChunks(head, chunks);
   const close = async () => void (await rest.return().finally(release));
   try {
     const first = await rest.next();
-    const chunks = resumed(first.done ? [] : [first.value], rest);
-    return { head: await describe(), chunks, close };
+    return { head, chunks: resumed(first.done ? [] : [first.value], rest), close };
   } catch (error) {
     await close();
+    throw error;
+  }
+}
+
+async function openSpan(request: ReadRequest, file: EdgeFile, deps: ReadDeps): Promise<OpenRead> {
+  const { directAbove = Infinity, dataUpTo = Infinity } = request;
+  const { offset, length } = spanOf(request, file.status);
+  const head = { status: file.status, version: file.version, offset, length };
+  if (length > directAbove) {
+    const places = await file.placesOf(offset, Math.min(length, PLACED_BYTES_MAX));
+    if (places.length > 0) return headOnly({ ...head, places });
+  }
+  if (length > dataUpTo) return headOnly(head);
+  const read = (at: number, count: number) => file.chunks(at, count, deps.signal);
+  return startDownload(head, paced({ ...deps, read }, offset, length), deps.memory);
+}
+
+export async function openRead(request: ReadRequest, deps: ReadDeps): Promise<OpenRead> {
+  const file = await openVersion(request, deps);
+  const read = await openSpan(request, file, deps);
+  if (!request.headers) return read;
+  try {
+    // Only now, since a worker that has fetched an object knows them without asking the store.
+    return { ...read, head: { ...read.head, headers: await file.headers() } };
+  } catch (error) {
+    await read.close();
     throw error;
   }
 }

@@ -6,6 +6,7 @@ import { isRockpoolError, RockpoolError, STATUS_CODES } from "../common/errors.t
 import { unreachable } from "../common/invariant.ts";
 import { replacedWhileListed } from "../common/listing_error.ts";
 import { parsePath } from "../common/path.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
 import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
 import type { MemoryBudget } from "./memory_budget.ts";
@@ -144,10 +145,6 @@ async function read(request: ReadRequest, call: EdgeCall, deps: OperationDeps): 
     await call.reply(head, false);
     let at = head.offset;
     for await (const chunk of chunks) {
-      // If a frame holds only part of a stretch, its checksum is computed anew. So the stored one
-      // is checked first.
-      if (chunk.sums?.some(({ lengthBytes }) => lengthBytes > call.frameBytes))
-        call.verify(chunk, request.path);
       await call.chunk(chunk, at);
       at += chunk.bytes.length;
     }
@@ -221,12 +218,11 @@ async function readItem(
     requireSame(file.status, range.etag);
     const start = Math.min(range.offset, file.status.lengthBytes);
     const length = Math.min(range.length, file.status.lengthBytes - start);
-    const bytes = new Uint8Array(length);
+    const bytes = Buffer.alloc(length);
     let at = 0;
     if (length > 0)
       for await (const chunk of file.chunks(start, length, signal)) {
-        call.verify(chunk, range.path); // the combined frame gets a new checksum
-        bytes.set(chunk.bytes, at);
+        copyBytes(chunk.bytes, bytes, at);
         at += chunk.bytes.length;
       }
     if (at !== length) throw endedEarly(range.path, start + at, start + length);

@@ -104,6 +104,7 @@ function readOf(fields: Fields, path: string): ReadRequest {
     ...optional(fields, "version", text),
     ...optional(fields, "headers", flag),
     ...optional(fields, "directAbove", count),
+    ...optional(fields, "dataUpTo", count),
   };
 }
 

@@ -12,11 +12,14 @@ export type EdgePage = {
   readonly directoryId: string | null;
 };
 
-/** The CRC-32C of the next `lengthBytes` bytes. */
-export type Sum = { readonly lengthBytes: number; readonly crc: number };
+/** Verified bytes of a file. They are lent until the next chunk is asked for. */
+export type EdgeChunk = {
+  readonly bytes: Uint8Array;
+  /** The CRC-32C of each page, counted from the first byte; null when they are not known. */
+  readonly crcs: Uint32Array | null;
+};
 
-/** Bytes and their stored checksums, in order and for all of them; null when none were stored. */
-export type EdgeChunk = { readonly bytes: Uint8Array; readonly sums: readonly Sum[] | null };
+export type EdgeChunks = AsyncGenerator<EdgeChunk, void, undefined>;
 
 /** An open file. Its user may read it. */
 export interface EdgeFile {
@@ -26,15 +29,11 @@ export interface EdgeFile {
   /** The headers that were stored with it. */
   headers(): Promise<Readonly<Record<string, string>>>;
   /** The bytes in order, exactly as many as requested. The range must be within the file. */
-  chunks(
-    offsetBytes: number,
-    lengthBytes: number,
-    signal: AbortSignal,
-  ): AsyncGenerator<EdgeChunk, void, undefined>;
+  chunks(offsetBytes: number, lengthBytes: number, signal: AbortSignal): EdgeChunks;
   /** URLs from which the bytes can be read without this master. */
   places(): EdgePlaces;
   /** The same for as much of a range, from its beginning, as workers can serve. */
-  placesOf(offsetBytes: number, lengthBytes: number): readonly Place[];
+  placesOf(offsetBytes: number, lengthBytes: number): Promise<readonly Place[]>;
 }
 
 export type EdgeBody = { readonly chunks: AsyncIterable<Uint8Array> };
@@ -131,7 +130,7 @@ export interface EdgeWire {
   bufferedBytes(): number;
   /**
    * Sends a message. The caller must not change the bytes afterwards.
-   * @param payload second part of the same message, so that the parts need not be joined
+   * @param payload second part of the same message, which may lie in the buffer pool
    */
   send(bytes: Uint8Array, payload?: Uint8Array): void;
   /** Closes the socket. Data sent before is still delivered if the client reads it soon. */

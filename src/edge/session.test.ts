@@ -144,19 +144,6 @@ test("readMany fills frames up to their length and not beyond, however the files
   }
 });
 
-test("readMany gives no bytes that are not those whose checksums were kept", async () => {
-  const files = filesWith("/big", Buffer.from(BIG));
-  files.hasSums = true;
-  const client = connected(files);
-  const ranges = [{ path: "/big", offset: 65_536, length: 65_536 }];
-  client.request(1, { op: "readMany", ranges });
-  assert.equal(bytesOf(await client.answer(1)).readUInt32LE(4), 0);
-  const bytes = files.files.get("/big");
-  if (bytes !== undefined) bytes[70_000] = (bytes[70_000] ?? 0) ^ 1;
-  client.request(2, { op: "readMany", ranges });
-  assert.equal(bytesOf(await client.answer(2)).readUInt32LE(4), 14, "UNAVAILABLE");
-});
-
 test("a file that ends too early is no file that was read", async () => {
   class Short extends MemoryFiles {
     override async open(user: string, path: string) {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import fc from "fast-check";
-import { CrcJoiner } from "../kernels/crc_combine.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import { crc32c } from "../kernels/fallback.ts";
-import { piecesOf } from "./edge_call.ts";
+import { crcOf, piecesOf } from "./chunks.ts";
 import { bodyOf } from "./edge_fixture.ts";
 import { ChecksummedChunkReader, STRETCH_BYTES, stretchedBytes } from "./stretches.ts";
 
@@ -59,20 +59,19 @@ test("room() fails behind what is no stretch, whatever it is", () => {
   }
 });
 
-test("piecesOf() joins the checksums of as many stretches as fit in a frame", () => {
-  const lengths = fc.array(fc.integer({ min: 1, max: 70_000 }), { minLength: 1, maxLength: 12 });
-  const joiner = new CrcJoiner();
+test("pieces of a chunk cover it, and have the checksums of their bytes", () => {
+  const all = randomBytes(700_000);
+  const sizes = fc.integer({ min: 65_536, max: 300_000 });
   fc.assert(
-    fc.property(lengths, (sizes) => {
-      const parts = sizes.map((size, at) => Buffer.alloc(size, at));
-      const bytes = Buffer.concat(parts);
-      const sums = parts.map((part) => ({ lengthBytes: part.length, crc: crc32c(part) }));
-      let at = 0;
-      for (const { lengthBytes, sum } of piecesOf({ bytes, sums }, 100_000, joiner)) {
-        assert.equal(sum, crc32c(bytes.subarray(at, at + lengthBytes)));
-        at += lengthBytes;
+    fc.property(fc.nat(all.length), sizes, fc.boolean(), (length, bytesMax, hasCrcs) => {
+      const bytes = all.subarray(0, length);
+      const crcs = hasCrcs ? dataPlane().kernel.pageCrcs(bytes) : null;
+      const pieces = [...piecesOf({ bytes, crcs }, bytesMax)];
+      for (const piece of pieces) {
+        assert.ok(piece.bytes.length <= bytesMax);
+        assert.equal(crcOf(piece, length), crc32c(piece.bytes, length));
       }
-      assert.equal(at, bytes.length);
+      assert.ok(bytes.equals(Buffer.concat(pieces.map((piece) => piece.bytes))));
     }),
     { numRuns: 30 },
   );

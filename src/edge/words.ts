@@ -91,6 +91,8 @@ export type ReadRequest = {
   readonly headers?: boolean;
   /** A longer range may be answered with `places` instead of data. */
   readonly directAbove?: number;
+  /** A longer range is answered without its data. */
+  readonly dataUpTo?: number;
 };
 
 /** A range of a block, and signed URLs of that block. */

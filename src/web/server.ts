@@ -290,7 +290,8 @@ async function pour(
         for (const [at, part] of parts.entries())
           response.write(part, at === parts.length - 1 ? written : undefined);
       });
-    if (signal.aborted) return;
+    // The socket must not go on sending a piece whose memory is reused.
+    if (signal.aborted) return void response.destroy();
   }
   response.end();
 }

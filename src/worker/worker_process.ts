@@ -54,7 +54,7 @@ import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
 import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/eviction/file_states.ts";
-import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
+import { type MeteredBlock, openMetered } from "./store/metered_block.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
 import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
 import {
@@ -181,7 +181,7 @@ export interface WorkerProcess {
   /** Blocks that are cached now. */
   blocks(): readonly { readonly id: BlockId; readonly lengthBytes: number }[];
   /** Null when the block is not here. */
-  openBlock(blockId: BlockId): Promise<VerifiedBlock | null>;
+  openBlock(blockId: BlockId): Promise<MeteredBlock | null>;
   /** Whose token has this SHA-256. @throws RockpoolError UNAVAILABLE when no master answers */
   holderOf(hash: Uint8Array): Promise<TokenHolder | null>;
   /** See `Drain.run`. */
@@ -262,7 +262,7 @@ type Running = {
   noteRestored(folder: string): void;
   status(): WorkerStatus;
   blocks(): readonly { readonly id: BlockId; readonly lengthBytes: number }[];
-  openBlock(blockId: BlockId): Promise<VerifiedBlock | null>;
+  openBlock(blockId: BlockId): Promise<MeteredBlock | null>;
   holderOf(hash: Uint8Array): Promise<TokenHolder | null>;
   /** See `Drain.run`. */
   drain(signal: AbortSignal): Promise<void>;
@@ -494,7 +494,7 @@ async function open(
           lengthBytes,
         );
       };
-      return openVerifiedBlock(blockId, { store, onRead });
+      return openMetered(store, blockId, onRead);
     },
     blocks: () =>
       store

@@ -12,7 +12,6 @@ export async function pausedDownloads(url: string, count: number): Promise<Incom
     const [response] = (await once(request, "response")) as [IncomingMessage];
     all.push(response.on("error", () => {}));
   };
-  while (all.length < count)
-    await Promise.all(Array.from({ length: Math.min(100, count - all.length) }, open));
+  await Promise.all(Array.from({ length: count }, open));
   return all;
 }

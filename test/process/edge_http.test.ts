@@ -113,6 +113,33 @@ describe("the edge over HTTP", () => {
     }
   });
 
+  test("the leader relays no byte of a long range that is not cached", async (context) => {
+    await files.writeFile("/cold", LARGE, { blockSizeBytes: 2 << 20, writeType: "THROUGH" });
+    assert.equal((await connect().status("/cold")).cachedPercent, 0);
+    const asked = requests(context);
+    assert.ok(LARGE.subarray(7).equals(await connect().read("/cold", { offset: 7 })));
+    assert.deepEqual(
+      asked().map((origin) => workers.includes(origin)),
+      [false, true, true, true],
+    );
+  });
+
+  test("a download from a worker or a standby outlasts its link", async () => {
+    const film = Buffer.concat(Array.from({ length: 8 }, () => LARGE));
+    await files.writeFile("/film", film, { blockSizeBytes: 8 << 20 });
+    const finish = async (base: string) => {
+      let url = "";
+      let download = new Response(null, { status: 401 });
+      for (let ttlMs = 200; download.status === 401; ttlMs *= 2) {
+        url = await edge.signUrl(base, "/film", signed({ ttlMs }));
+        download = await fetch(url);
+      }
+      await cluster.until("it has expired", async () => !(await fetch(url, { method: "HEAD" })).ok);
+      assert.ok(film.equals(Buffer.from(await download.arrayBuffer())));
+    };
+    await Promise.all([standby, ...workers].map(finish));
+  });
+
   test("behind a proxy, every master and worker serves with the leader's permissions", async () => {
     const guest = await edge.signToken(signed({ user: "guest" }));
     for (const masters of [leader, standby, ...workers]) {
@@ -213,5 +240,16 @@ describe("the edge over HTTP", () => {
     await assert.rejects(edge.writeFile(client, "/bad", "", { headers: { "set-cookie": "a" } }), {
       status: "INVALID_ARGUMENT",
     });
+  });
+
+  test("links at workers and standbys turn from a frozen leader to the next one", async (context) => {
+    const pid = cluster.pid("master", await cluster.leader());
+    process.kill(pid, "SIGSTOP");
+    context.after(() => process.kill(pid, "SIGCONT"));
+    const read = async (base: string) => {
+      const url = await edge.signUrl(base, "/small", signed());
+      await cluster.until("the link is served", async () => (await fetch(url)).ok);
+    };
+    await Promise.all([standby, ...workers].map(read));
   });
 });

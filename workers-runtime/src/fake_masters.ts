@@ -11,7 +11,6 @@ import { EDGE_LIMITS, type EdgeChange, type EdgeWire, edgeCounters } from "../..
 import { EdgeSession } from "../../src/edge/session.ts";
 import { identify, parseTokens } from "../../src/edge/tokens.ts";
 import { Watches } from "../../src/edge/watches.ts";
-import { CrcJoiner } from "../../src/kernels/crc_combine.ts";
 import { crc32c } from "../../src/kernels/fallback.ts";
 import { type ClientOptions, RockpoolClient, type Runtime } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
@@ -144,7 +143,6 @@ export class FakeMaster {
       nowMs: () => 0,
       onEvent: () => {},
       crc: crc32c,
-      joiner: new CrcJoiner(),
       counters: edgeCounters(),
     });
     socket.open();

@@ -3,23 +3,21 @@
  * knows the leader, and applied commands trigger watches.
  * @module
  */
-import { isFileId } from "../../common/ids.ts";
-import { childOf, type Path, parentOf } from "../../common/path.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { parseHostPort } from "../../conf/key_spec.ts";
+import { dialTls } from "../../conf/security_keys.ts";
 import { blockUrlPath } from "../../edge/block_url.ts";
 import { EdgeGateway } from "../../edge/gateway.ts";
-import { EDGE_LIMITS, type EdgeChange } from "../../edge/ports.ts";
-import type { Command } from "../../master/model/command.ts";
-import { type NamespaceView, targetOf } from "../../master/model/inode_tree.ts";
+import { edgeChanges } from "../../edge/master/changes.ts";
+import { EdgeFiles, VIA } from "../../edge/master/files.ts";
+import { EDGE_LIMITS } from "../../edge/ports.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { refuseUpgrade, type WebHandler } from "../../web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
-import { EdgeFront } from "../edge_front.ts";
+import { EDGE_CLIENT, EdgeFront } from "../edge_front.ts";
 import { edgeSecret } from "../edge_secret.ts";
+import { LazyClient } from "../process_web.ts";
 import { holderIn, tokenRules } from "../web_login.ts";
-import { EdgeFiles } from "./edge_files.ts";
-import { UPLOAD_PREFIX } from "./edge_upload.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";
@@ -30,137 +28,12 @@ import type { MasterStatusPage } from "./status.ts";
  */
 const URL_LIFE_MS = 5 * 60_000;
 
-const ROOT = "/" as Path; // a valid one
-
-/** The changes that watchers are notified of after a command. */
-export function edgeChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
-  return allChanges(command, view).filter(({ path }) => !isUpload(path));
-}
-
-/** @param view may show later commands, too, which were applied together with this one */
-function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
-  const change = (kind: EdgeChange["kind"], path: Path, mayMakeParents = false): EdgeChange => ({
-    ...{ kind, path, mayMakeParents },
-  });
-  switch (command.kind) {
-    case "createDirectory":
-    case "createFile":
-    case "replaceFile":
-      return [change("created", command.path, command.isRecursive)];
-    case "openFile": {
-      const { path, isRecursive } = command.file;
-      if (command.placement === "named" || command.placement === "shadow")
-        return [change("created", path, isRecursive)];
-      return isRecursive ? parentsMadeWith(path, view).map((made) => change("created", made)) : [];
-    }
-    case "publishFile": {
-      const named = command.place?.path ?? command.path;
-      const isMoved = named !== command.path && targetOf(view.walk(command.path)) === null;
-      return [...(isMoved ? [change("deleted", command.path)] : []), change("completed", named)];
-    }
-    case "revokeLease":
-      return targetOf(view.walk(command.path)) === null ? [change("deleted", command.path)] : [];
-    case "createWithParents":
-      return allChanges(command.creation, view);
-    case "byWriter":
-    case "ifUnchanged":
-    case "openReserved":
-    case "publishDeferred":
-    case "publishWithAttributes":
-    case "yieldName":
-      return allChanges(command.change, view);
-    case "finishFile": {
-      const { path } = command.completion;
-      const named = command.place?.path ?? path;
-      const completed = change("completed", named);
-      return named === path ? [completed] : [change("deleted", path), completed];
-    }
-    case "link":
-      return [change("completed", command.dstPath)];
-    case "setPosixAttributes":
-      return [
-        {
-          ...change("changed", command.path),
-          reachesBelow: targetOf(view.walk(command.path))?.kind === "directory",
-        },
-      ];
-    case "makeSpecial":
-    case "completeFile":
-      return [change("completed", command.path)];
-    case "remove":
-    case "removeUnchecked":
-      return [change("deleted", command.path)];
-    case "rename":
-    case "renameToPersist":
-      // An upload that replaces a file is complete now.
-      if (isUpload(command.path)) return [change("completed", command.dstPath)];
-      return [{ ...change("renamed", command.path), to: command.dstPath }];
-    case "commitEdit": {
-      const path = view.pathOf(command.fileId);
-      return path === null ? [] : [change("completed", path)];
-    }
-    case "setAttribute":
-    case "setAcl":
-    case "setMedia":
-    case "setXattr":
-      return command.ids.flatMap((id) => {
-        const path = view.pathOf(id);
-        if (path === null) return [];
-        const changed = change("changed", path);
-        // The rights of a directory decide what those who watch below it are told.
-        return [isFileId(id) ? changed : { ...changed, reachesBelow: true }];
-      });
-    case "loadedFromUfs":
-    case "syncedWithUfs": {
-      const path = view.pathOf(command.directoryId);
-      if (path === null) return [];
-      const found = command.facts.map(({ name }) => change("changed", childOf(path, name)));
-      // The names of what is gone are no longer known.
-      const isAnyGone = command.kind === "syncedWithUfs" && command.gone.length > 0;
-      return isAnyGone ? [...found, change("missed", path)] : found;
-    }
-    case "mount":
-      // It may replace another mount, with all that is below.
-      return [change("created", command.path), change("missed", command.path)];
-    case "unmount":
-      return [change("deleted", command.path)];
-    case "restoreEnd":
-    case "endRestore":
-      return [change("missed", ROOT)];
-    case "intentsDone":
-      // Changes that an under store refuses are undone, at any place.
-      return command.outcomes.some(({ refusal }) => refusal !== null)
-        ? [change("missed", ROOT)]
-        : [];
-    case "expire":
-    case "removeAbandoned":
-      // Paths that still exist were changed or moved meanwhile, and kept.
-      return command.ended
-        .filter(({ id }) => view.pathOf(id) === null)
-        .map(({ path }) =>
-          // Another inode may have taken the name before this command, or after it.
-          targetOf(view.walk(path)) === null
-            ? change("deleted", path)
-            : change("missed", parentOf(path)),
-        );
-    default:
-      return [];
-  }
-}
-
-/** The directories that may have been made for a staged file, from the top. */
-function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
-  const { inodes } = view.walk(parentOf(path));
-  const parent = inodes.at(-1);
-  if (parent?.kind !== "directory" || parent.childVersion > 0) return [];
-  return inodes
-    .slice(1)
-    .filter(({ createdMs }) => createdMs === parent.createdMs)
-    .flatMap(({ id }) => view.pathOf(id) ?? []);
-}
-
-function isUpload(path: string): boolean {
-  return path.includes(`/${UPLOAD_PREFIX}`);
+function urlSigner({ configuration, world }: DaemonContext) {
+  const secret = edgeSecret(configuration);
+  if (secret === null) return null;
+  const scheme = dialTls(configuration) === undefined ? "http" : "https";
+  return (web: string, blockId: bigint) =>
+    `${scheme}://${web}${blockUrlPath(blockId, world.clock.wallMs() + URL_LIFE_MS, secret())}`;
 }
 
 export type MasterEdge = {
@@ -182,12 +55,6 @@ export function createMasterEdge(
 ): MasterEdge | null {
   const { configuration, world } = context;
   if (!configuration.get(EdgeKeys.edgeEnabled)) return null;
-  const secret = edgeSecret(configuration);
-  const urlOf =
-    secret === null
-      ? null
-      : (blockId: bigint) => blockUrlPath(blockId, world.clock.wallMs() + URL_LIFE_MS, secret());
-  const files = new EdgeFiles({ configuration, parts, urlOf, watch: parts.watch.callWatch() });
   const leadership = {
     serves: () => parts.isServing(),
     term: () => parts.journal.status().term,
@@ -199,7 +66,18 @@ export function createMasterEdge(
     const isOther = members.some(({ web, isSelf }) => web === leader?.web && !isSelf);
     return isOther ? parseHostPort(leader?.web ?? "") : null;
   };
-  const front = new EdgeFront(context, { hosts, leader: otherLeader });
+  const front = new EdgeFront(context, {
+    hosts,
+    leader: () => parseHostPort(leadership.leader() ?? ""),
+  });
+  const files = new EdgeFiles({
+    parts,
+    client: () => front.client.get(),
+    reader: front.reader,
+    clientOf: (user) => new LazyClient(configuration, user, { ...EDGE_CLIENT, via: VIA }),
+    urlOf: urlSigner(context),
+    watch: parts.watch.callWatch(),
+  });
   const gateway = new EdgeGateway({
     ...{ files, leadership, ...front.shared },
     limits: {
@@ -270,9 +148,8 @@ export function createMasterEdge(
     gateway,
     routes,
     async close() {
-      front.close();
       gateway.close();
-      await files.close();
+      await Promise.all([front.close(), files.close()]);
     },
   };
 }

@@ -171,8 +171,8 @@ export async function startWorkerWeb(
   return {
     port: server.port,
     async close() {
-      edge?.close();
       await server.close();
+      await edge?.close();
       await pages.client.close();
     },
   };

@@ -143,13 +143,12 @@ test("a block that is removed stays for its reader, and one that is given up lea
     await until(() => hidden(fixture).length === 2);
     call.cancel();
     await until(() => readdirSync(join(fixture.blocksFolder, "overflow")).length === 1);
-    const range = { startBytes: 0, endBytes: bytes.length, pieceBytes: CHUNK_BYTES / 4 };
-    const read: Buffer[] = [];
-    for await (const piece of opened?.pieces(range, (all) =>
-      Buffer.concat(all.map((one) => one.bytes)),
-    ) ?? [])
-      read.push(piece);
-    assert.ok(Buffer.concat(read).equals(bytes));
+    assert.ok(opened);
+    for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
+      using chunk = await opened.read(at, CHUNK_BYTES);
+      assert.ok(chunk.bytes.equals(bytes.subarray(at, at + CHUNK_BYTES)));
+    }
+    await opened.close();
     await until(() => isClean(fixture));
   }));
 

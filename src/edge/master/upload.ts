@@ -10,10 +10,10 @@ import type { SeenPath } from "../../client/master_options.ts";
 import { closed } from "../../client/write/closed.ts";
 import { META } from "../../common/object_headers.ts";
 import { childOf, nameOf, parentOf, parsePath } from "../../common/path.ts";
-import type { EdgeBody, EdgeWriteOptions } from "../../edge/ports.ts";
-import type { EdgeStatus } from "../../edge/words.ts";
 import { encodeAttributes } from "../../s3/attributes.ts";
-import { edgeStatus } from "./edge_status.ts";
+import type { EdgeBody, EdgeWriteOptions } from "../ports.ts";
+import { edgeStatus } from "../status.ts";
+import type { EdgeStatus } from "../words.ts";
 
 /** Until all masters are upgraded, and in older clients, an upload has such a name. */
 export const UPLOAD_PREFIX = ".rockpool-upload-";

@@ -2,8 +2,8 @@
  * The status of a file as edge clients get it.
  * @module
  */
-import type { FileFacts } from "../../common/file_facts.ts";
-import type { EdgeStatus } from "../../edge/words.ts";
+import type { FileFacts } from "../common/file_facts.ts";
+import type { EdgeStatus } from "./words.ts";
 
 type Described = FileFacts & { readonly id: bigint; readonly path: string };
 

@@ -2,8 +2,6 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Watches } from "../../edge/watches.ts";
-import type { EdgeEvent } from "../../edge/words.ts";
 import {
   COMPLETE,
   createMaster,
@@ -20,24 +18,9 @@ import {
   CREATE_FILE,
   STATUS,
 } from "../../master/namespace/master_fixture.ts";
-import { edgeRefusal } from "../edge_front.ts";
-import { edgeChanges } from "./edge_gateway.ts";
-
-const HOSTS = () => ["m1.example.com"];
-
-test("edgeRefusal() accepts programs, own pages and allowed origins, only under known host names", () => {
-  const host = "m1.example.com:19999";
-  assert.equal(edgeRefusal({ host }, [], HOSTS), null);
-  assert.equal(edgeRefusal({ host: "10.0.0.7:19999" }, [], HOSTS), null);
-  assert.equal(edgeRefusal({ host, origin: `http://${host}` }, [], HOSTS), null);
-  const origin = "https://app.example.com";
-  assert.match(edgeRefusal({ host, origin }, [], HOSTS) ?? "", /may not connect/);
-  assert.match(edgeRefusal({ host, origin: "null" }, [], HOSTS) ?? "", /may not connect/);
-  assert.equal(edgeRefusal({ host, origin }, [origin], HOSTS), null);
-  assert.equal(edgeRefusal({ host, origin }, ["*"], HOSTS), null);
-  assert.match(edgeRefusal({ host: "evil.example.net" }, ["*"], HOSTS) ?? "", /Nobody told/);
-  assert.match(edgeRefusal({}, ["*"], HOSTS) ?? "", /no host/);
-});
+import { Watches } from "../watches.ts";
+import type { EdgeEvent } from "../words.ts";
+import { edgeChanges } from "./changes.ts";
 
 test("edgeChanges() reports a path when its access control list has changed", async () => {
   const { fileSystem, state } = createMaster();

@@ -1,18 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration } from "../../conf/load.ts";
 import { createMaster, rejects, root } from "../../master/leader/ufs_fixture.ts";
 import { Principals } from "../../master/namespace/groups.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE } from "../../master/namespace/master_fixture.ts";
 import type { WatchedCall } from "../../master/services/call_watch.ts";
-import { EdgeFiles } from "./edge_files.ts";
+import { EdgeFiles } from "./files.ts";
 
 test("edge clients have the permissions of their user, including ACLs", async (context) => {
   const master = createMaster();
   const { fileSystem } = master;
-  const { configuration } = loadConfiguration({
-    ...{ kind: "master", definitions: [], variables: {}, home: master.root },
-  });
   const principals = new Principals({ groupsOf: () => Promise.resolve([]) }, { superUser: "root" });
   const defaults = { clusterDefaults: () => new Map(), pathDefaults: () => new Map() };
   const parts = { namespace: master, principals, state: master.state, configuration: defaults };
@@ -24,7 +20,9 @@ test("edge clients have the permissions of their user, including ACLs", async (c
     onCall: ({ command, source, user, via, allowed }: WatchedCall) =>
       void calls.push([command, source, user, via, allowed].join(" ")),
   };
-  const files = new EdgeFiles({ configuration, parts, urlOf: null, watch });
+  const unused = () => assert.fail("no bytes are moved");
+  const data = { client: unused, clientOf: unused, reader: { read: unused } };
+  const files = new EdgeFiles({ ...data, parts, urlOf: null, watch });
   context.after(() => files.close());
 
   await fileSystem.createDirectory(root, at("/shut"), { ...CREATE_DIRECTORY, mode: 0o711 });

@@ -1,21 +1,18 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
-import { join } from "node:path";
 import { test } from "node:test";
-import type { BlockId } from "../../common/ids.ts";
-import { loadConfiguration } from "../../conf/load.ts";
-import { blockUrlPath } from "../../edge/block_url.ts";
-import { bodyOf } from "../../edge/edge_fixture.ts";
-import { CONNECTION_BYTES, MemoryBudget } from "../../edge/memory_budget.ts";
-import { startWebServer } from "../../web/server.ts";
-import { id, inFolder, open, write } from "../../worker/store/store_fixture.ts";
-import { openVerifiedBlock } from "../../worker/store/verified_pieces.ts";
-import { nodeWorld } from "../../world/node_world.ts";
-import { edgeBlockHandler } from "./edge_blocks.ts";
+import type { BlockId } from "../common/ids.ts";
+import { startWebServer } from "../web/server.ts";
+import { id, inFolder, open, write } from "../worker/store/store_fixture.ts";
+import { nodeWorld } from "../world/node_world.ts";
+import { blockRoute } from "./block_route.ts";
+import { blockUrlPath } from "./block_url.ts";
+import { ClusterReader, type LocalBlocks } from "./cluster_reader.ts";
+import { bodyOf } from "./edge_fixture.ts";
+import { CONNECTION_BYTES, MemoryBudget } from "./memory_budget.ts";
 
 const SECRET = "s".repeat(40);
 const BLOCK = randomBytes(2_500_001);
@@ -36,35 +33,29 @@ async function withBlocks(
   memory = new MemoryBudget(1 << 29),
 ): Promise<void> {
   await inFolder(async (folder) => {
-    const path = join(folder.path, "secret");
-    writeFileSync(path, SECRET);
-    const { configuration } = loadConfiguration({
-      ...{ kind: "worker", variables: {}, home: folder.path },
-      definitions: [`rockpool.edge.secret.path=${path}`, "rockpool.edge.allowed.origins=http://a"],
-    });
     const store = await open(folder);
     await write(store, id(1), BLOCK);
     let openCount = 0;
     const blocks: Blocks = { url: () => "", openCount: () => openCount, gate: Promise.resolve() };
-    const handle = edgeBlockHandler(
-      { configuration, world: nodeWorld() },
-      {
-        async openBlock(block) {
-          const opened = await openVerifiedBlock(block, { store });
-          if (opened === null) return null;
-          openCount++;
-          await blocks.gate;
-          let isOpen = true;
-          const close = async () => {
-            if (isOpen) openCount--;
-            isOpen = false;
-            await opened.close();
-          };
-          return { ...opened, close };
-        },
+    const local: LocalBlocks = {
+      async openBlock(block) {
+        const opened = await store.openReader(block);
+        if (opened === null) return null;
+        openCount++;
+        await blocks.gate;
+        let isOpen = true;
+        const close = async () => {
+          if (isOpen) openCount--;
+          isOpen = false;
+          await opened.close();
+        };
+        return { lengthBytes: opened.lengthBytes, read: opened.read.bind(opened), close };
       },
-      memory,
-    );
+    };
+    const { clock } = nodeWorld();
+    const reader = new ClusterReader({ client: () => assert.fail("it fetches nothing"), clock });
+    const secret = () => Buffer.from(SECRET);
+    const handle = blockRoute({ local, reader, memory, secret, origins: ["http://a"], clock });
     const onError = (_: string, error: unknown) => assert.fail(String(error));
     const web = await startWebServer({ bindHost: "127.0.0.1", port: 0, handle, onError });
     const url = (block: BlockId, more = "") =>
