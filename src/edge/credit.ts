@@ -3,6 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
+import { abortable, deferred } from "../world/waiting.ts";
 
 /** Upper limit for credit. No client needs more; one that sends more has a counting error. */
 const CREDIT_BYTES_MAX = 256 * 1024 * 1024;
@@ -27,6 +28,7 @@ export class Credit {
   add(bytes: number): void {
     this.#bytes = Math.min(this.#bytes + bytes, CREDIT_BYTES_MAX);
     this.#wake?.();
+    this.#wake = null;
   }
 
   /**
@@ -35,16 +37,9 @@ export class Credit {
    */
   async spend(bytes: number, signal: AbortSignal): Promise<void> {
     while (this.#bytes < bytes) {
-      if (signal.aborted) throw cancelled();
-      await new Promise<void>((resolve) => {
-        const wake = () => {
-          signal.removeEventListener("abort", wake);
-          this.#wake = null;
-          resolve();
-        };
-        this.#wake = wake;
-        signal.addEventListener("abort", wake);
-      });
+      const { promise, resolve } = deferred();
+      this.#wake = resolve;
+      await abortable(promise, signal);
     }
     if (signal.aborted) throw cancelled();
     this.#bytes -= bytes;

@@ -15,6 +15,7 @@ import { RoundTrips } from "../common/round_trips.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import type { Clock, Timer, Timers } from "../world/ports.ts";
+import { settlesWithin } from "../world/waiting.ts";
 import { CLOSE, HEADER_BYTES, PAYLOAD_BYTES_MAX, SUBPROTOCOL } from "./frame.ts";
 import { type MemoryBudget, Overloaded } from "./memory_budget.ts";
 import {
@@ -146,13 +147,7 @@ class SocketWire implements EdgeWire {
   }
 
   roundTrip(): Promise<boolean> {
-    return new Promise((resolve) => {
-      const timer = this.#timers.after(ROUND_TRIP_MS, () => resolve(false));
-      void this.#roundTrips.make().then(() => {
-        timer.cancel();
-        resolve(true);
-      });
-    });
+    return settlesWithin(this.#roundTrips.make(), ROUND_TRIP_MS, { timers: this.#timers });
   }
 
   /** Uses the WebSocket's own ping, which each runtime answers by itself. */

@@ -9,6 +9,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import { formatHostPort, type HostPort } from "../conf/key_spec.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { dial } from "../tls/dial.ts";
+import { retry, settlesWithin } from "../world/waiting.ts";
 import { crcOf } from "./chunks.ts";
 import { type Crc, EDGE_PATH, PROTOCOL_VERSION } from "./frame.ts";
 import { Overloaded } from "./memory_budget.ts";
@@ -78,10 +79,9 @@ export class LeaderLink {
   /** @throws RockpoolError of the leader; UNAVAILABLE when it does not answer */
   ask<T>(caller: Caller, request: SingleCall["request"]): Promise<LeaderReply<T>> {
     // The first try may be what shows that the leader has changed.
-    return this.#askOnce<T>(caller, request).catch((error: unknown) => {
-      if (!isRockpoolError(error, "UNAVAILABLE") || caller.signal.aborted) throw error;
-      return this.#askOnce<T>(caller, request);
-    });
+    const retryIf = (error: unknown) =>
+      isRockpoolError(error, "UNAVAILABLE") && !caller.signal.aborted;
+    return retry({ attemptsMax: 2, retryIf }, () => this.#askOnce<T>(caller, request));
   }
 
   async #askOnce<T>(caller: Caller, request: SingleCall["request"]): Promise<LeaderReply<T>> {
@@ -121,15 +121,10 @@ export class LeaderLink {
     });
     outgoing.on("error", () => undefined); // once the answer has begun, its body reports it
     outgoing.end(documentStretch(call, this.#options.crc));
-    const watch = setInterval(async () => {
-      const isReplaced = await this.#isReplaced(leader);
-      if (isReplaced && !isAnswered) outgoing.destroy(new Error("another master leads"));
-    }, LEADER_CHECK_MS);
-    let isAnswered = false;
-    const [body] = (await once(outgoing, "response").finally(() => {
-      isAnswered = true;
-      clearInterval(watch);
-    })) as [IncomingMessage];
+    const answered = once(outgoing, "response") as Promise<[IncomingMessage]>;
+    while (!(await settlesWithin(answered, LEADER_CHECK_MS)))
+      if (await this.#isReplaced(leader)) outgoing.destroy(new Error("another master leads"));
+    const [body] = await answered;
     if (body.statusCode === 200) return body;
     body.destroy();
     throw new Error(`it answers ${body.statusCode}`);

@@ -7,6 +7,8 @@ import { unreachable } from "../common/invariant.ts";
 import { replacedWhileListed } from "../common/listing_error.ts";
 import { parsePath } from "../common/path.ts";
 import { copyBytes } from "../kernels/copy_bytes.ts";
+import { forEachLimited, Mutex } from "../world/concurrency.ts";
+import { onAbort } from "../world/waiting.ts";
 import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
 import type { MemoryBudget } from "./memory_budget.ts";
@@ -180,29 +182,17 @@ async function readMany(
     readyBytes = 0;
     if (items.length > 0) await call.data(packed(items), false);
   };
-  let next = 0;
-  const work = async () => {
-    while (next < ranges.length) {
-      const index = next++;
-      const range = ranges[index];
-      if (range === undefined) return;
-      const item = await readItem(index, range, open, call);
-      const itemBytes = ITEM_HEADER_BYTES + item.bytes.length;
-      // Other workers may have filled the frame again meanwhile.
-      while (ready.length > 0 && readyBytes + itemBytes > call.frameBytes) await sending(flush);
-      ready.push(item);
-      readyBytes += itemBytes;
-    }
-  };
   // Frames are sent one at a time, because only one caller may wait for credit.
-  let turn = Promise.resolve();
-  const sending = (send: () => Promise<void>) => {
-    const mine = turn.then(send);
-    turn = mine.catch(() => {}); // the caller of `sending` gets the error
-    return mine;
-  };
-  await Promise.all(Array.from({ length: RANGES_AT_ONCE }, work));
-  await sending(flush);
+  const sending = new Mutex();
+  await forEachLimited(ranges.entries(), RANGES_AT_ONCE, async ([index, range]) => {
+    const item = await readItem(index, range, open, call);
+    const itemBytes = ITEM_HEADER_BYTES + item.bytes.length;
+    // Other ranges may have filled the frame again meanwhile.
+    while (ready.length > 0 && readyBytes + itemBytes > call.frameBytes) await sending.run(flush);
+    ready.push(item);
+    readyBytes += itemBytes;
+  });
+  await sending.run(flush);
   call.end();
 }
 
@@ -320,10 +310,7 @@ async function watch(
   const end = watches.add({ path, isRecursive: request.recursive ?? false, tell });
   try {
     await call.reply({ path }, false);
-    await new Promise<void>((resolve) => {
-      if (call.signal.aborted) resolve();
-      else call.signal.addEventListener("abort", () => resolve());
-    });
+    await new Promise<void>((resolve) => onAbort(call.signal, resolve));
   } finally {
     end();
   }

@@ -34,6 +34,8 @@ export type DoorOptions = {
   readonly take: (socket: Socket) => void;
   /** A handshake failed. */
   readonly onFailure?: (remote: string, reason: string) => void;
+  /** Instead of WAITING_MAX. */
+  readonly waitingMax?: number;
 };
 
 const HANDSHAKE_BYTE = 0x16;
@@ -88,8 +90,9 @@ export class Door {
       return;
     }
     const remote = remoteOf(accepted);
+    const { waitingMax = WAITING_MAX } = this.#options;
     const [oldest] = this.#waiting.values();
-    if (oldest !== undefined && this.#waiting.size >= WAITING_MAX) oldest.destroy();
+    if (oldest !== undefined && this.#waiting.size >= waitingMax) oldest.destroy();
     this.#waiting.set(remote, accepted);
     const timer = setTimeout(() => accepted.destroy(), PATIENCE_MS).unref();
     const ignore = () => undefined; // "close" follows

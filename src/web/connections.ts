@@ -46,24 +46,26 @@ export class Connections {
 
   /** Adds a new connection, and closes another one if there are too many. */
   add(socket: Socket): void {
-    if (this.#known.size >= this.#max) this.#giveWay();
-    this.#known.set(socket, { requestCount: 0, sinceMs: this.#nowMs(), sinceBytes: 0 });
-    socket.once("close", () => this.#known.delete(socket));
+    this.include(socket);
+    socket.once("close", () => this.forget(socket));
   }
 
-  /** Stops counting a connection that was upgraded. It is counted elsewhere. */
+  /** Counts a connection as idle, unless it is counted already, until `forget`. */
+  include(socket: Socket): void {
+    if (socket.destroyed || this.#known.has(socket)) return;
+    if (this.#known.size >= this.#max) this.#giveWay();
+    this.#known.set(socket, { requestCount: 0, sinceMs: this.#nowMs(), sinceBytes: 0 });
+  }
+
+  /** Stops counting a connection that is closed, or is counted elsewhere. */
   forget(socket: Socket): void {
     this.#known.delete(socket);
   }
 
   /** Stops counting a connection during an answer. @returns what counts it again, as idle */
   exempt(socket: Socket): () => void {
-    this.#known.delete(socket);
-    return () => {
-      if (socket.destroyed || this.#known.has(socket)) return;
-      if (this.#known.size >= this.#max) this.#giveWay();
-      this.#known.set(socket, { requestCount: 0, sinceMs: this.#nowMs(), sinceBytes: 0 });
-    };
+    this.forget(socket);
+    return () => this.include(socket);
   }
 
   /** A request begins. */

@@ -15,6 +15,7 @@ import {
   type Server,
   type ServerResponse,
 } from "node:http";
+import type { Socket } from "node:net";
 import { type Duplex, Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { messageOf, RockpoolError } from "../common/errors.ts";
@@ -98,7 +99,13 @@ export interface WebServer {
 
 const URL_LENGTH_MAX = 8192;
 /** More than all file transfers that masters and workers serve at once. */
-const CONNECTIONS_MAX = 256;
+const PAGE_CONNECTIONS_MAX = 256;
+/**
+ * New connections, and those of edge clients between their answers. They hold little memory, and a
+ * site's visitors come in bursts.
+ */
+const WAITING_CONNECTIONS_MAX = 2048;
+const EDGE_URL = /^\/edge([/?]|$)/;
 /** Time limit for the head of a request. */
 const HEADERS_TIMEOUT_MS = 10_000;
 /** How often that limit is checked. */
@@ -419,7 +426,12 @@ export function refuseUpgrade(socket: Duplex, status: string, reason = ""): void
 
 /** @throws RockpoolError UNAVAILABLE when the port is taken */
 export async function startWebServer(options: WebServerOptions): Promise<WebServer> {
-  const connections = new Connections(CONNECTIONS_MAX, () => performance.now());
+  const pages = new Connections(PAGE_CONNECTIONS_MAX, () => performance.now());
+  const waiting = new Connections(WAITING_CONNECTIONS_MAX, () => performance.now());
+  const forget = (socket: Socket) => {
+    pages.forget(socket);
+    waiting.forget(socket);
+  };
   const server = createServer(
     {
       IncomingMessage: IncomingRequest,
@@ -430,6 +442,10 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
     },
     (incoming, response) => {
       const { socket } = incoming;
+      const isEdge = EDGE_URL.test(incoming.url ?? "");
+      const [connections, others] = isEdge ? [waiting, pages] : [pages, waiting];
+      others.forget(socket);
+      connections.include(socket);
       connections.begin(socket);
       response.once("close", () => connections.end(socket));
       void answer(incoming, response, options, () => connections.exempt(socket));
@@ -437,13 +453,14 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
   );
   server.on("connection", (socket) => {
     socket.setMaxListeners(0); // each request that waits on the socket adds a listener
-    connections.add(socket);
+    waiting.include(socket);
+    socket.once("close", () => forget(socket));
   });
   server.setTimeout(SILENCE_MAX_MS);
   const { onUpgrade } = options;
   if (onUpgrade !== undefined)
     server.on("upgrade", (request, socket, head) => {
-      connections.forget(request.socket);
+      forget(request.socket);
       // Node has removed its own listener. Without one, a reset by the client would end the
       // process.
       socket.on("error", () => socket.destroy());
@@ -455,7 +472,10 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
     else socket.destroy();
   });
   const { tls } = options;
-  const door = tls === undefined ? null : guard(server, { tls, protocols: ["http/1.1"] });
+  const door =
+    tls === undefined
+      ? null
+      : guard(server, { tls, protocols: ["http/1.1"], waitingMax: WAITING_CONNECTIONS_MAX });
   const port = await listen(server, options);
   return {
     port,
