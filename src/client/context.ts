@@ -17,6 +17,7 @@ import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, Patience } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
+import type { ChunkSize } from "./read/chunk_size.ts";
 import { addressKey, type Locality, type WorkerView } from "./workers/block_policy.ts";
 import type { ReplayMemory } from "./write/replay_memory.ts";
 
@@ -51,6 +52,7 @@ export type ClientContext = {
   readonly readTurns: Semaphores<bigint | null>;
   /** The streams to which workers may send ahead of their readers. */
   readonly sendingAhead: Set<object>;
+  readonly chunkSize: ChunkSize;
   /**
    * Limits small files whose streams were ended, and that are being sent and completed. The keys
    * are the mounts to whose stores the files go; null: only to workers.

@@ -71,6 +71,7 @@ import type {
 } from "./options.ts";
 import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
 import { Posix } from "./posix.ts";
+import { ChunkSize } from "./read/chunk_size.ts";
 import { BatchLoader } from "./read/load_batch.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
@@ -228,6 +229,7 @@ export class FileSystem {
       replayMemory: new ReplayMemory(),
       readTurns: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
+      chunkSize: new ChunkSize(),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
       cachesPassively: async (path, signal) =>
         (await files.#defaultsAt(path, signal)).cachesPassively,

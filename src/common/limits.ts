@@ -25,8 +25,10 @@ export const CONFIGURED_PATH_BYTES_MAX = 1900;
 export const PAGE_BYTES = 64 * KiB;
 /** Alluxio's client requests chunks of 1 MiB, and its decoder accepts at most 2 MiB. */
 export const CHUNK_BYTES_MAX = 2 * MiB;
-/** Longest chunk that Rockpool sends, and the unit of its disk I/O. */
+/** The usual chunk on the wire, and the unit of disk I/O. */
 export const CHUNK_BYTES = 1 * MiB;
+/** The chunk of a long, fast read between Rockpool's own processes. */
+export const LONG_CHUNK_BYTES = 4 * MiB;
 /** How far a block reader may be ahead of what its client has acknowledged. */
 export const READ_WINDOW_BYTES = 4 * MiB;
 

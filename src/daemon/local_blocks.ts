@@ -55,7 +55,9 @@ export class LocalBlocks implements LocalBlockPort {
     try {
       for (let at = startBytes; at < endBytes || reads.length > 0; ) {
         while (at < endBytes && reads.length < (pool.hasSpare(CHUNK_BYTES) ? depth : 1)) {
-          const end = Math.min(endBytes, at - (at % PAGE_BYTES) + pool.chunkBytes);
+          // A long chunk would leave the CPU's cache before it is verified and passed on.
+          const pieceBytes = Math.min(pool.chunkBytes, CHUNK_BYTES);
+          const end = Math.min(endBytes, at - (at % PAGE_BYTES) + pieceBytes);
           const read = readPiece(block, at, end, isInMemory);
           read.catch(() => undefined); // thrown where it is awaited
           reads.push(read);

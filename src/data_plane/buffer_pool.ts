@@ -7,7 +7,7 @@
  * admitted go to the heap.
  * @module
  */
-import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
 import { mark } from "../common/marks.ts";
 import { copyBytes } from "../kernels/copy_bytes.ts";
 import { type Arena, UNIT_BYTES } from "./arena.ts";
@@ -15,6 +15,8 @@ import { lengthOfAll, Payload } from "./payload.ts";
 
 /** Shorter buffers come from Node's own pool, which costs less. */
 const POOLED_BYTES_MIN = UNIT_BYTES / 4;
+/** A small pool has no long chunks. */
+const LONG_CHUNKS_RESERVE_BYTES = 32 * LONG_CHUNK_BYTES;
 
 /** A reference on its way to another thread: a place in the arena, or a copy of the bytes. */
 export type PayloadTicket = readonly [
@@ -25,8 +27,11 @@ export type PayloadTicket = readonly [
 
 export class BufferPool {
   readonly #arena: Arena;
+  readonly #chunkBytesMax: number;
 
-  constructor(arena: Arena) {
+  /** @param hasThreads without any, long chunks save no hop, and only miss the CPU's cache */
+  constructor(arena: Arena, hasThreads = false) {
+    this.#chunkBytesMax = hasThreads ? LONG_CHUNK_BYTES : CHUNK_BYTES;
     this.#arena = arena;
   }
 
@@ -40,9 +45,16 @@ export class BufferPool {
 
   /** How much a stream may read at a time. */
   get chunkBytes(): number {
+    if (this.freeBytes >= this.capacityBytes / 4 + LONG_CHUNKS_RESERVE_BYTES)
+      return this.#chunkBytesMax;
     if (this.freeBytes >= this.capacityBytes / 16) return CHUNK_BYTES;
     mark("bufferPool.backPressure");
     return PAGE_BYTES;
+  }
+
+  /** The same for a length that is chosen once for a whole stream. */
+  get streamChunkBytes(): number {
+    return Math.max(CHUNK_BYTES, this.chunkBytes);
   }
 
   /** Whether work that nobody waits for may take so much. */
@@ -91,9 +103,10 @@ export class BufferPool {
   }
 
   /** Makes a reference that another thread must `redeem`. */
-  ticketOf({ bytes, length, crcs, isShared }: Payload): PayloadTicket {
+  ticketOf({ bytes, length, crcs, isShared }: Payload, hasCrcs = true): PayloadTicket {
     if (isShared) this.#arena.retain(bytes);
-    return [isShared ? bytes.byteOffset : new Uint8Array(bytes), length, crcs && Array.from(crcs)];
+    const numbers = hasCrcs && crcs !== null ? Array.from(crcs) : null;
+    return [isShared ? bytes.byteOffset : new Uint8Array(bytes), length, numbers];
   }
 
   redeem([bytes, lengthBytes, numbers]: PayloadTicket): Payload {

@@ -24,6 +24,8 @@ const WASM_PAGE_BYTES = 65_536;
 const MEMORY_BYTES_MAX = 2 ** 31 - 4 * 1024 * 1024;
 /** Less work than on so many bytes is done faster than it is passed to a thread. */
 const OFFLOADED_BYTES_MIN = 2 * PAGE_BYTES;
+/** A message to a thread costs a third of a task. More tasks in one would wait for each other. */
+const TASKS_PER_MESSAGE = 4;
 
 export type DataPlaneOptions = {
   readonly flavour: Flavour;
@@ -51,6 +53,7 @@ export class DataPlane {
   readonly #shared: SharedMemory;
   #threads: readonly DataThread[] = [];
   #turn = 0;
+  #lastTasked: DataThread | null = null;
 
   /** Joins a memory that `open` has made. */
   constructor(shared: SharedMemory, region: number) {
@@ -62,7 +65,7 @@ export class DataPlane {
     this.kernel = isWasm
       ? new WasmBlockKernel(memory as WebAssembly.Memory, region)
       : JS_BLOCK_KERNEL;
-    this.pool = new BufferPool(arena);
+    this.pool = new BufferPool(arena, layout.offsetBytes > REGION_BYTES);
   }
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED when there is not enough memory */
@@ -100,7 +103,10 @@ export class DataPlane {
 
   /** A thread for work on these bytes; null when the caller had better do it. */
   threadFor({ isShared, length }: Pick<Payload, "isShared" | "length">): DataThread | null {
-    return isShared && length >= OFFLOADED_BYTES_MIN ? this.nextThread() : null;
+    if (!isShared || length < OFFLOADED_BYTES_MIN) return null;
+    const queuedCount = this.#lastTasked?.queuedCount ?? 0;
+    if (queuedCount === 0 || queuedCount >= TASKS_PER_MESSAGE) this.#lastTasked = this.nextThread();
+    return this.#lastTasked;
   }
 
   /** Runs a task on a data thread, if there is one and the task's bytes are worth it. */

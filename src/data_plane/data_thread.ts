@@ -87,6 +87,11 @@ export class DataThread {
     return this.#worker.performance.eventLoopUtilization();
   }
 
+  /** See `Link.queuedCount`. */
+  get queuedCount(): number {
+    return this.#root.link.queuedCount;
+  }
+
   run<Values extends readonly unknown[], Result>(
     task: Task<Values, Result>,
     ...values: Values

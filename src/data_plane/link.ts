@@ -4,7 +4,8 @@
  * one turn of the event loop travel together.
  *
  * Arguments are plain data, bytes, errors, endpoints, and payloads. A payload travels by reference,
- * and its receiver borrows it until the method returns.
+ * and its receiver borrows it until the method returns. Its checksums travel only to the main
+ * thread, which frames and stores them.
  * @module
  */
 import type { MessagePort } from "node:worker_threads";
@@ -69,12 +70,12 @@ export class Link {
   #calls: Call[] = [];
   /** The main thread counts up, and the data thread down. */
   #lastId = 0;
-  readonly #step: 1 | -1;
+  readonly #side: "main" | "thread";
 
   constructor(port: Port, pool: BufferPool, side: "main" | "thread") {
     this.#port = port;
     this.#pool = pool;
-    this.#step = side === "main" ? 1 : -1;
+    this.#side = side;
     port.on("message", (calls) => {
       for (const call of calls) this.#receive(call);
     });
@@ -86,8 +87,13 @@ export class Link {
   }
 
   endpoint<Theirs, Ours>(): Endpoint<Theirs, Ours> {
-    this.#lastId += this.#step;
+    this.#lastId += this.#side === "main" ? 1 : -1;
     return new Endpoint(this, this.#lastId);
+  }
+
+  /** The calls that will leave at the end of this turn. */
+  get queuedCount(): number {
+    return this.#calls.length;
   }
 
   send(call: Call): void {
@@ -110,7 +116,8 @@ export class Link {
 
   #encode(value: unknown): unknown {
     if (typeof value !== "object") return value;
-    if (value instanceof Payload) return ["payload", ...this.#pool.ticketOf(value)];
+    if (value instanceof Payload)
+      return ["payload", ...this.#pool.ticketOf(value, this.#side === "thread")];
     if (value instanceof Uint8Array) return encodeBytes(Payload.of(value).bytes);
     if (value instanceof Endpoint) return ["endpoint", value.id];
     if (value instanceof RockpoolError)

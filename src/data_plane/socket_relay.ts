@@ -34,7 +34,8 @@ export class SocketRelay {
       callback: (count, into) => {
         if (into === SCRATCH) this.#receive(Buffer.from(SCRATCH.subarray(0, count)));
         else this.#noteFilled(count);
-        return true;
+        // The body after a head stays in the kernel until its target is known.
+        return this.#waiting.length === 0;
       },
     });
     this.#socket = Object.assign(socket, { allowHalfOpen: true });

@@ -12,7 +12,7 @@
  * zeros, means that the page is missing.
  * @module
  */
-import { PAGE_BYTES } from "../common/limits.ts";
+import { LONG_CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
 
 export type Flavour = "wasm" | "js";
 
@@ -21,7 +21,7 @@ export const CHUNK_TAG = { read: 0x0a, write: 0x12 } as const;
 export type ChunkTag = (typeof CHUNK_TAG)[keyof typeof CHUNK_TAG];
 
 /** Longer messages are not taken for chunks. No client or worker sends any. */
-export const CHUNK_MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
+export const CHUNK_MESSAGE_BYTES_MAX = LONG_CHUNK_BYTES + PAGE_BYTES;
 export const PAGE_ENTRY_BYTES = 8;
 
 /** The data are the rest of the message. The checksums are computed, whether or not it has any. */

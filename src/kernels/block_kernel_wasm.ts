@@ -4,7 +4,7 @@
  *     0x00000   64 KiB  scratch of asm/crc32c.ts; the first region also has its tables
  *     0x10000   64 KiB  CRCS: checksums, as arguments and results
  *     0x20000   68 KiB  OUTPUT: the head of a chunk, or a bitmap
- *     0x40000    4 MiB  COPY: bytes that lie outside the memory
+ *     0x40000  4.1 MiB  COPY: bytes that lie outside the memory
  * @module
  */
 import blockWasm from "../../dist/kernels/block.wasm";

@@ -8,6 +8,8 @@
  */
 
 import type { OnReadOpts, Socket } from "node:net";
+import { Payload } from "../data_plane/payload.ts";
+import { copyBytes } from "../kernels/copy_bytes.ts";
 import { Semaphore } from "../world/concurrency.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
@@ -143,7 +145,7 @@ function receiveHead(exchange: Exchange, earlier: Buffer, more: Buffer): boolean
   const head = parseHead(bytes.toString("latin1", 0, end));
   const body = bytes.subarray(end + HEAD_END.length);
   if (!accepts(head) || !isPlainRange(head, into.length) || body.length > into.length) return false;
-  into.set(body);
+  copyBytes(body, Payload.of(into).bytes);
   exchange.head = null;
   exchange.count = body.length;
   exchange.isLast = /close/i.test(head.headers.get("connection") ?? "");

@@ -13,6 +13,7 @@
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { CHUNK_BYTES } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { orNull } from "../../common/or_null.ts";
 import { byOwnership } from "../../common/placement.ts";
@@ -39,7 +40,6 @@ import type { Chunks } from "./buffered_chunks.ts";
 import { HedgedRead } from "./hedged_read.ts";
 import { LocalChunks } from "./local_chunks.ts";
 
-const CHUNK_BYTES = 1024 * 1024;
 /**
  * Chunks that were sent to a paused reader stay in the connection's window. This many streams
  * cannot fill it; further ones request one chunk at a time.
@@ -140,6 +140,8 @@ export class BlockReader {
   #suspectsDamage = false;
   #doneBytes = 0;
   #progressMs = 0;
+  /** The chunks that have come through a connection, and the time for which they were awaited. */
+  readonly #received = { bytes: 0, waitedMs: 0 };
   #hasHedgedSlow = false;
   #known: readonly Source[] = [];
   /** False while `#known` is that of the file's status, which leaves out silent holders. */
@@ -212,6 +214,7 @@ export class BlockReader {
       }
     } finally {
       this.#context.sendingAhead.delete(this);
+      this.#context.chunkSize.noteRead(this.#received.bytes, this.#received.waitedMs);
     }
   }
 
@@ -245,11 +248,7 @@ export class BlockReader {
         if (event === null) this.#hedge(streams);
         else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
         else if (event.kind === "chunk") {
-          this.#doneBytes += event.chunk.length;
-          invariant(
-            this.#doneBytes <= this.#range.lengthBytes,
-            "hedged streams deliver each byte once",
-          );
+          this.#noteChunk(event.source, event.chunk.length);
           yield event.chunk;
           this.#progressMs = performance.now();
         }
@@ -257,6 +256,14 @@ export class BlockReader {
     } finally {
       streams.close();
     }
+  }
+
+  #noteChunk({ isFromDisk }: OpenedSource, lengthBytes: number): void {
+    this.#doneBytes += lengthBytes;
+    invariant(this.#doneBytes <= this.#range.lengthBytes, "hedged streams deliver each byte once");
+    if (isFromDisk) return;
+    this.#received.bytes += lengthBytes;
+    this.#received.waitedMs += performance.now() - this.#progressMs;
   }
 
   /** Opens a stream from the best unused source. @returns false when there is none */
@@ -361,7 +368,7 @@ export class BlockReader {
       offset,
       length,
       promote: this.#readType === "CACHE_PROMOTE",
-      chunkSize: CHUNK_BYTES,
+      chunkSize: Math.min(this.#context.chunkSize.bytes, dataPlane().pool.streamChunkBytes),
       openUfsBlockOptions: this.#ufs,
       routing,
       sourceId,

@@ -8,7 +8,6 @@
  * @module
  */
 import { setMaxListeners } from "node:events";
-import { CHUNK_BYTES } from "../../common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { throwIfAborted } from "../context.ts";
 import type { Signal } from "../ports.ts";
@@ -84,7 +83,7 @@ export class BlockSequence {
       const isBegun = isParallel || reader.gainsByStartingEarly;
       if (isBegun && !reader.reserveWindow()) return;
       const chunks = this.#open(reader);
-      if (isBegun) chunks.readAhead(isParallel ? THREAD_BYTES / CHUNK_BYTES : 1);
+      if (isBegun) chunks.readAhead(isParallel ? THREAD_BYTES : 0);
     }
   }
 

@@ -14,22 +14,23 @@ export class BufferedChunks {
   readonly #source: Chunks;
   /** Calls of `next` that the reader has yet to take. Only the last may be pending. */
   readonly #ahead: Promise<IteratorResult<Payload, void>>[] = [];
-  #countMax = 0;
+  #bytesMax = 0;
+  #chunkBytes = CHUNK_BYTES;
   #isPending = false;
 
   constructor(source: Chunks) {
     this.#source = source;
   }
 
-  /** Begins to read, and keeps up to so many chunks while the buffer pool has room. */
-  readAhead(countMax: number): void {
-    this.#countMax = countMax;
+  /** Reads one chunk, and keeps up to so many bytes while the buffer pool has room. */
+  readAhead(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
     this.#request();
   }
 
   next(): Promise<IteratorResult<Payload, void>> {
     const next = this.#ahead.shift() ?? this.#source.next();
-    if (this.#countMax > 1) this.#topUp();
+    this.#topUp();
     return next;
   }
 
@@ -37,20 +38,21 @@ export class BufferedChunks {
     const next = this.#source.next();
     this.#ahead.push(next);
     this.#isPending = true;
-    const onChunk = ({ done }: IteratorResult<Payload, void>) => {
+    const onChunk = ({ done, value }: IteratorResult<Payload, void>) => {
       this.#isPending = done === true;
+      this.#chunkBytes = Math.max(this.#chunkBytes, value?.length ?? 0);
       this.#topUp();
     };
     next.then(onChunk, () => {}); // thrown when the reader gets there
   }
 
   #topUp(): void {
-    const isWanted = !this.#isPending && this.#countMax > 1 && this.#ahead.length < this.#countMax;
-    if (isWanted && dataPlane().pool.hasSpare(CHUNK_BYTES)) this.#request();
+    const isWanted = !this.#isPending && this.#ahead.length * this.#chunkBytes < this.#bytesMax;
+    if (isWanted && dataPlane().pool.hasSpare(this.#chunkBytes)) this.#request();
   }
 
   close(): void {
-    this.#countMax = 0;
+    this.#bytesMax = 0;
     for (const next of this.#ahead.splice(0))
       next.then(({ value }) => value?.release()).catch(() => undefined);
     this.#source.return().catch(() => undefined);

@@ -28,12 +28,13 @@ import {
 } from "./range_scheduler.ts";
 
 const IDLE_TTL_MS = 30_000;
+const PIECE_BYTES_MIN = 512 * 1024;
 
 /** Whole blocks are fetched on request, from a former owner, or after a client's remote read. */
 export type LoadPurpose = "load" | "handover" | "passive";
 export type Purpose = "demand" | "readAhead" | LoadPurpose;
-/** The reader releases the payload. It is empty at the end of the file. */
-export type Fetched = { readonly payload: Payload; readonly isFromPeer: boolean };
+/** The reader releases the pieces. There are none at the end of the file. */
+export type Fetched = { readonly pieces: readonly Payload[]; readonly isFromPeer: boolean };
 
 type Progress = {
   state: "queued" | "running" | "ended";
@@ -72,6 +73,14 @@ function keyOf(block: ColdBlock): string {
 function costOf(block: ColdBlock, lengthBytes: number, isDemand: boolean): RangeCost {
   const isRelayed = block.relay !== undefined || block.isPeerOnly === true;
   return { mountId: block.place.mountId, isRelayed, lengthBytes, isDemand };
+}
+
+/** Takes over the references. A copy costs less than a message for each of many short pieces. */
+function coalesced(pieces: readonly Payload[]): readonly Payload[] {
+  if (pieces.length <= 1 || lengthOfAll(pieces) / pieces.length >= PIECE_BYTES_MIN) return pieces;
+  const joined = dataPlane().pool.join(pieces);
+  releaseAll(pieces);
+  return [joined];
 }
 
 export class Extents {
@@ -167,10 +176,7 @@ export class Extents {
       const early = progress.state === "ended" ? null : progress.pieces;
       const range = early === null ? await extent.fetched : { pieces: early, isFromPeer: true };
       extent.isSpent ||= !isAwaited && span.endBytes >= extent.endBytes;
-      const slices = sliceAll(range.pieces, from, to);
-      const payload = dataPlane().pool.join(slices);
-      releaseAll(slices);
-      return { payload, isFromPeer: range.isFromPeer };
+      return { pieces: coalesced(sliceAll(range.pieces, from, to)), isFromPeer: range.isFromPeer };
     } finally {
       this.#leave(extent);
     }

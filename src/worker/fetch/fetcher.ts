@@ -25,7 +25,8 @@ const RANGE_BYTES_MAX = 8 * MiB;
 /** A window is cut into so many ranges, as far as their sizes allow. */
 const RANGES_PER_WINDOW = 16;
 /** On a fast link to peers, shorter ranges than it carries in this time only cost CPU. */
-const PEER_RANGE_MS = 40;
+const PEER_RANGE_MS = 60;
+const PEER_RANGE_BYTES_MAX = 16 * MiB;
 const RANGES_PER_LOAD = 8;
 /** Read-ahead must fit into the part of the cache that is on probation, or it evicts itself. */
 const CACHE_SHARE = 0.1;
@@ -68,12 +69,14 @@ export class Fetcher {
   readonly #extents: Extents;
   readonly #readAhead = new ReadAhead();
   readonly #rangeBytesMax: number;
+  readonly #peerRangeBytesMax: number;
   readonly #hints = { firstMs: -Infinity, lastMs: -Infinity };
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps;
     this.#extents = new Extents({ ...deps, cache: (...fetched) => this.#cache(...fetched) });
-    this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
+    this.#peerRangeBytesMax = Math.min(PEER_RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
+    this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, this.#peerRangeBytesMax);
   }
 
   /** End of the cached bytes at the start of a span; its start when there are none. */
@@ -267,7 +270,7 @@ export class Fetcher {
     let endBytes = Math.min(
       pageEnd(wantedBytes),
       block.lengthBytes,
-      startBytes + this.#rangeBytesMax,
+      startBytes + Math.max(this.#rangeBytesMax, this.#peerRangeBytesOf(block)),
     );
     for (const other of this.#extents.of(block))
       if (other.startBytes > startBytes) endBytes = Math.min(endBytes, other.startBytes);
@@ -276,9 +279,13 @@ export class Fetcher {
     return { startBytes, endBytes: Math.min(endBytes, missingBytes) };
   }
 
+  #peerRangeBytesOf(block: ColdBlock): number {
+    return Math.min(this.#deps.sources.peerBytesIn(block, PEER_RANGE_MS), this.#peerRangeBytesMax);
+  }
+
   /** Moves a run past a read, and tops up its window. */
   #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
-    const { limits, store, nextOf, clock, sources } = this.#deps;
+    const { limits, store, nextOf, clock } = this.#deps;
     const fileId = fileIdOfBlock(block.id);
     this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
     const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
@@ -291,7 +298,8 @@ export class Fetcher {
       totalBytes,
       clock.monotonicMs(),
     );
-    const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), windowBytes);
+    // Ranges from peers may exceed the window, since unread extra replicas do not evict each other.
+    const promptBytes = Math.min(this.#peerRangeBytesOf(block), wantedBytes);
     const plan = {
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,

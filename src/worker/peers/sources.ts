@@ -29,7 +29,7 @@ import { type Peers, peerKey } from "./peers.ts";
  * in CHUNK_MS, or this part of the range.
  */
 const CHUNKS_PER_RANGE = 16;
-const CHUNK_MS = 10;
+const CHUNK_MS = 15;
 /** The link's rate is averaged over about this time. */
 const RATE_MS = 250;
 const HOLDERS_MAX = 2;
@@ -141,7 +141,8 @@ export class Sources implements BlockReads {
 
   #chunkBytesOf(block: ColdBlock, lengthBytes: number): number {
     const shareBytes = lengthBytes / (block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE);
-    return PAGE_BYTES * pageCountOf(Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS)));
+    const wantedBytes = Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS));
+    return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), dataPlane().pool.streamChunkBytes);
   }
 
   #recentBytes(addedBytes = 0): number {

@@ -75,7 +75,11 @@ export class BlockReader {
     const firstPage = Math.floor(positionBytes / PAGE_BYTES);
     const start = firstPage * PAGE_BYTES;
     const wanted = Math.min(positionBytes + maxBytes, this.lengthBytes);
-    const end = Math.min(pageCountOf(wanted) * PAGE_BYTES, this.lengthBytes, start + CHUNK_BYTES);
+    const end = Math.min(
+      pageCountOf(wanted) * PAGE_BYTES,
+      this.lengthBytes,
+      start + this.#chunkBytes,
+    );
     if (end <= positionBytes) return Payload.of(new Uint8Array(0));
     const plane = dataPlane();
     using pages = plane.pool.allocate(end - start);
@@ -105,6 +109,11 @@ export class BlockReader {
       at += piece.length;
       yield piece;
     }
+  }
+
+  get #chunkBytes(): number {
+    const isInStore = this.#open.file.fetch !== undefined;
+    return isInStore ? CHUNK_BYTES : dataPlane().pool.streamChunkBytes;
   }
 
   get checksums(): PageChecksums {

@@ -51,7 +51,7 @@ export type BlockRange = RoutedRequest & {
 };
 
 /** Bytes for one message or several. The reader releases them. */
-export type Batch = { readonly payload: Payload; readonly origin: Origin };
+export type Batch = { readonly pieces: readonly Payload[]; readonly origin: Origin };
 
 export interface BlockSource {
   readonly kind: "local" | "ufs";

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
@@ -14,6 +14,8 @@ import type { Batch, BlockRange, ReadDeps } from "./block_source.ts";
 
 /** Clients may ask for chunks of one byte, so bounding a batch's bytes is not enough. */
 const BATCH_MESSAGES_MAX = 64;
+/** More than a stream sends ahead of a reader that has stopped. */
+const SEQUENTIAL_BYTES = 2 * LONG_CHUNK_BYTES;
 
 /**
  * Streams ask for the rest of a block however little they will read: Alluxio's always, a mount's
@@ -46,19 +48,31 @@ export async function readCached(
   deps: ReadDeps,
 ): Promise<Batch> {
   const { startBytes } = span;
-  const { endBytes } = firstChunkOf(span, range.chunkBytes * BATCH_MESSAGES_MAX);
+  const { endBytes } = firstBatchOf(span, range, BATCH_MESSAGES_MAX);
   const payload = await reader.read(startBytes, endBytes - startBytes, range.isVerifiedByReader);
   const served = { startBytes, endBytes: startBytes + payload.length };
   if (
     followed === null ||
     !deps.fetcher.noteCachedRead(followed, demandOf(range, followed, served))
   )
-    return { payload, origin: "cache" };
-  return { payload, origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
+    return { pieces: [payload], origin: "cache" };
+  return { pieces: [payload], origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
 }
 
-/** A chunk ends with a page, so that the next ones keep their stored checksums. */
-export function firstChunkOf({ startBytes, endBytes }: Span, bytesMax: number): Span {
-  const chunkBytes = dataPlane().pool.chunkBytes - (startBytes % PAGE_BYTES);
-  return { startBytes, endBytes: Math.min(endBytes, startBytes + Math.min(chunkBytes, bytesMax)) };
+/** A batch ends with a page, so that the next ones keep their stored checksums. */
+export function firstBatchOf(span: Span, range: BlockRange, messageCount = 1): Span {
+  const { startBytes } = span;
+  const batchBytes = Math.min(dataPlane().pool.chunkBytes, batchBytesAt(startBytes, range));
+  const lengthBytes = Math.min(
+    batchBytes - (startBytes % PAGE_BYTES),
+    range.chunkBytes * messageCount,
+  );
+  return { startBytes, endBytes: Math.min(span.endBytes, startBytes + lengthBytes) };
+}
+
+/** After a seek, a client may want only a few bytes: see `demandOf`. */
+function batchBytesAt(positionBytes: number, range: BlockRange): number {
+  const isAfterSeek = range.startBytes > 0 && !isOfPeer(range) && range.routing !== Routing.HOLDER;
+  const isEarly = isAfterSeek && positionBytes - range.startBytes < SEQUENTIAL_BYTES;
+  return isEarly ? CHUNK_BYTES : Math.max(CHUNK_BYTES, range.chunkBytes);
 }

@@ -10,7 +10,7 @@ import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Fetched } from "../fetch/extents.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
-import { demandOf, firstChunkOf, isOfPeer, readCached } from "./cached_batch.ts";
+import { demandOf, firstBatchOf, isOfPeer, readCached } from "./cached_batch.ts";
 
 export class ColdSource implements BlockSource {
   readonly kind = "ufs";
@@ -39,7 +39,7 @@ export class ColdSource implements BlockSource {
     const { fetcher } = this.#deps;
     const [block, range] = [this.#block, this.#range];
     // Chunks end alike whether they are cached or not.
-    const span = firstChunkOf({ startBytes, endBytes: this.endBytes }, range.chunkBytes);
+    const span = firstBatchOf({ startBytes, endBytes: this.endBytes }, range);
     const cachedEnd = fetcher.cachedEnd(block, span);
     // Without an `await` after a miss: the pages could arrive meanwhile, and be fetched again.
     const batch = cachedEnd > startBytes ? await this.#fromCache(startBytes, cachedEnd) : null;
@@ -59,15 +59,16 @@ export class ColdSource implements BlockSource {
       jobs.cacheSoon({ blockId, lengthBytes, source: null, ufs: this.#ufs, findsHolders });
   }
 
-  #batchOf({ payload, isFromPeer }: Fetched): Batch | null {
-    if (payload.length === 0) return null;
+  #batchOf({ pieces, isFromPeer }: Fetched): Batch | null {
+    if (pieces.length === 0) return null;
     this.#origin = isFromPeer ? "peer" : "store";
-    return { payload, origin: this.#origin };
+    return { pieces, origin: this.#origin };
   }
 
   async #fromCache(startBytes: number, endBytes: number): Promise<Batch | null> {
     const { store } = this.#deps;
     const { id } = this.#block;
+    let batch: Batch | null = null;
     try {
       // A partial block may become whole while it is opened.
       const reader = (await store.partial.openReader(id)) ?? (await store.openReader(id));
@@ -81,14 +82,14 @@ export class ColdSource implements BlockSource {
         if (end <= startBytes) return null;
         const followed = isOfPeer(this.#range) ? null : this.#block;
         const span = { startBytes, endBytes: end };
-        return await readCached(reader, this.#range, followed, span, this.#deps);
+        batch = await readCached(reader, this.#range, followed, span, this.#deps);
       } finally {
         await reader.close();
       }
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       this.#deps.onEvent({ kind: "readFellBack", blockId: id, reason: error.message });
-      return null;
     }
+    return batch;
   }
 }

@@ -11,8 +11,9 @@
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload, releaseAll } from "../../data_plane/payload.ts";
 import { CHUNK_TAG } from "../../kernels/block_kernel.ts";
 import type { ReadRequest } from "../../proto/gen/block_worker.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
@@ -58,8 +59,10 @@ function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
       `Cannot read block ${blockId ?? "(none)"} at offset ${offset}, length ${length}`,
       "Ask for a block, an offset from 0 and a positive length",
     );
-  const chunkBytes = Math.max(1, Math.min(chunkSize ?? CHUNK_BYTES, CHUNK_BYTES));
   const wantsChecksums = request.wantsChecksums === true;
+  // Alluxio's clients and older builds take neither checksums nor long chunks.
+  const chunkBytesMax = wantsChecksums ? LONG_CHUNK_BYTES : CHUNK_BYTES;
+  const chunkBytes = Math.max(1, Math.min(chunkSize ?? CHUNK_BYTES, chunkBytesMax));
   return {
     blockId: blockId as BlockId, // the client says so; for any other number the store has no block
     startBytes: offset,
@@ -230,31 +233,20 @@ class BlockRead {
   }
 
   async #send(batch: Batch): Promise<void> {
-    const next = this.#position + batch.payload.length;
+    const next = this.#position + lengthOfAll(batch.pieces);
     const [startBytes, waitMs] = [this.#position, this.#lap()];
     if (batch.origin === "store") this.#context.noteStoreWait?.(waitMs);
     if (this.#origin === "cache") this.#origin = batch.origin;
-    this.#deps.counters[COUNTERS[batch.origin]] += batch.payload.length;
+    this.#deps.counters[COUNTERS[batch.origin]] += next - startBytes;
     if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
       this.#ahead.catch(() => {}); // thrown where the batch is awaited
     }
-    const { chunkBytes, wantsChecksums } = this.#range;
     try {
-      while (this.#position < next) {
-        await this.#progress.allows(this.#position);
-        if (this.#progress.isEnough) return;
-        const at = this.#position - startBytes;
-        using data = batch.payload.slice(at, at + chunkBytes);
-        const crcs = wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
-        const hasRoom = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
-        this.#position += data.length;
-        this.#deps.counters.bytesSent += data.length;
-        if (!hasRoom) await Promise.race([this.#out.drained(), this.#progress.over]);
-      }
+      for (const piece of batch.pieces) await this.#sendPiece(piece);
       if (next < (this.#source?.endBytes ?? 0)) await this.#progress.allows(next);
     } finally {
-      batch.payload.release();
+      releaseAll(batch.pieces);
       const [{ blockId }, bytes] = [this.#range, this.#position - startBytes];
       const usage = this.#deps.usage.addRead(this.#reader, blockId, batch.origin, bytes, waitMs);
       const sendMs = this.#lap();
@@ -263,12 +255,26 @@ class BlockRead {
     }
   }
 
+  async #sendPiece(piece: Payload): Promise<void> {
+    const { chunkBytes, wantsChecksums } = this.#range;
+    for (let at = 0; at < piece.length; at += chunkBytes) {
+      await this.#progress.allows(this.#position);
+      if (this.#progress.isEnough) return;
+      using data = piece.slice(at, at + chunkBytes);
+      const crcs = wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
+      const hasRoom = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
+      this.#position += data.length;
+      this.#deps.counters.bytesSent += data.length;
+      if (!hasRoom) await Promise.race([this.#out.drained(), this.#progress.over]);
+    }
+  }
+
   /** Safe to call twice. */
   async close(): Promise<void> {
     const source = this.#source;
     this.#source = null;
     const [ahead] = await Promise.allSettled([this.#ahead]);
-    if (this.#ahead !== null && ahead.status === "fulfilled") ahead.value?.payload.release();
+    if (this.#ahead !== null && ahead.status === "fulfilled") releaseAll(ahead.value?.pieces ?? []);
     this.#ahead = null;
     await source?.close();
   }

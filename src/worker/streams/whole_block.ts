@@ -7,6 +7,8 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { CHUNK_BYTES } from "../../common/limits.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { releaseAll } from "../../data_plane/payload.ts";
 import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
@@ -85,8 +87,10 @@ async function* fromStore(deps: WholeBlockDeps, blockId: BlockId, span: Span): P
   for (let { startBytes } = span; startBytes < promisedBytes; ) {
     const endBytes = Math.min(promisedBytes, startBytes + CHUNK_BYTES);
     const demand = { startBytes, endBytes, promisedBytes, firstBytes: 0 };
-    const { payload } = await fetcher.read(block, demand);
-    if (payload.length === 0) return;
+    const { pieces } = await fetcher.read(block, demand);
+    if (pieces.length === 0) return;
+    const payload = dataPlane().pool.join(pieces);
+    releaseAll(pieces);
     counters.bytesReadUfs += payload.length;
     startBytes += payload.length;
     yield payload;
