@@ -91,6 +91,8 @@ const SCALED = [
   ["src/common/limits.ts", "PAGE_BYTES", 256],
   ["src/client/read/block_read.ts", "CHUNK_BYTES", 768],
   ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
+  ["src/worker/fetch/fetcher.ts", "PEER_RANGE_BYTES_MAX", 1536],
+  ["src/worker/fetch/extents.ts", "PIECE_BYTES_MIN", 256],
   ["src/worker/peers/router.ts", "SMALL_BLOCK_BYTES", 512],
   ["src/worker/fetch/read_ahead.ts", "SHORT_RUN_BYTES", 1024],
   ["src/client/session/directory_cache.ts", "MISSED_NAMES_MIN", 2],

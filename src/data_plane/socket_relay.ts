@@ -24,6 +24,8 @@ export class SocketRelay {
   #waiting: Buffer[] = [];
   #wantsData = false;
   #target: Payload | null = null;
+  /** Whether the main thread has bodies read in place. */
+  #hasTargets = false;
   #filledBytes = 0;
   #unreportedBytes = 0;
 
@@ -35,7 +37,7 @@ export class SocketRelay {
         if (into === SCRATCH) this.#receive(Buffer.from(SCRATCH.subarray(0, count)));
         else this.#noteFilled(count);
         // The body after a head stays in the kernel until its target is known.
-        return this.#waiting.length === 0;
+        return !this.#hasTargets || this.#waiting.length === 0;
       },
     });
     this.#socket = Object.assign(socket, { allowHalfOpen: true });
@@ -64,6 +66,7 @@ export class SocketRelay {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#target = target?.slice() ?? null;
+    this.#hasTargets ||= target !== null;
     this.#wantsData = target === null;
     this.#socket.resume();
     if (waiting.length > 0) this.#receive(Buffer.concat(waiting));

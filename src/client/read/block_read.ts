@@ -13,7 +13,6 @@
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { orNull } from "../../common/or_null.ts";
 import { byOwnership } from "../../common/placement.ts";
@@ -40,6 +39,7 @@ import type { Chunks } from "./buffered_chunks.ts";
 import { HedgedRead } from "./hedged_read.ts";
 import { LocalChunks } from "./local_chunks.ts";
 
+const CHUNK_BYTES = 1024 * 1024;
 /**
  * Chunks that were sent to a paused reader stay in the connection's window. This many streams
  * cannot fill it; further ones request one chunk at a time.
@@ -368,7 +368,7 @@ export class BlockReader {
       offset,
       length,
       promote: this.#readType === "CACHE_PROMOTE",
-      chunkSize: Math.min(this.#context.chunkSize.bytes, dataPlane().pool.streamChunkBytes),
+      chunkSize: this.#context.chunkSize.isLong ? dataPlane().pool.streamChunkBytes : CHUNK_BYTES,
       openUfsBlockOptions: this.#ufs,
       routing,
       sourceId,

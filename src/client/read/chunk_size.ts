@@ -6,7 +6,7 @@
  * are long only while streams are fast.
  * @module
  */
-import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../../common/limits.ts";
+import { LONG_CHUNK_BYTES } from "../../common/limits.ts";
 
 /** A long chunk must take no more than this. */
 const CHUNK_MS = 150;
@@ -14,16 +14,15 @@ const CHUNK_MS = 150;
 const SAMPLE_BYTES_MIN = 4 * LONG_CHUNK_BYTES;
 
 export class ChunkSize {
-  #bytes = CHUNK_BYTES;
+  #isLong = false;
 
-  get bytes(): number {
-    return this.#bytes;
+  get isLong(): boolean {
+    return this.#isLong;
   }
 
   /** @param waitedMs for all chunks of the read, without the pauses of its reader */
   noteRead(lengthBytes: number, waitedMs: number): void {
     if (lengthBytes < SAMPLE_BYTES_MIN) return;
-    const isFast = waitedMs <= (CHUNK_MS * lengthBytes) / LONG_CHUNK_BYTES;
-    this.#bytes = isFast ? LONG_CHUNK_BYTES : CHUNK_BYTES;
+    this.#isLong = waitedMs <= (CHUNK_MS * lengthBytes) / LONG_CHUNK_BYTES;
   }
 }
