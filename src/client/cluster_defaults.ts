@@ -10,7 +10,7 @@
 import { ignoring } from "../common/errors.ts";
 import { parseDurationMs, parseSizeBytes } from "../common/units.ts";
 import type { Configuration } from "../conf/configuration.ts";
-import { cancelled, throwIfAborted } from "./context.ts";
+import { abortable, throwIfAborted } from "../world/waiting.ts";
 import { READ_TYPES, WRITE_TYPES } from "./file_status.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { MasterDefaults, Properties } from "./master_options.ts";
@@ -86,21 +86,6 @@ export function typedDefaults(properties: Lookup): DefaultsAtPath {
   return Object.fromEntries(Object.entries(found).filter(([, value]) => value !== undefined));
 }
 
-/** Settles like `work`, or with CANCELLED when the signal fires first. `work` itself goes on. */
-async function untilAborted<T>(work: Promise<T>, signal: Signal): Promise<T> {
-  if (signal === null) return work;
-  let stop = () => {};
-  const aborted = new Promise<never>((_, reject) => {
-    stop = () => reject(cancelled(signal));
-    signal.addEventListener("abort", stop);
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener("abort", stop);
-  }
-}
-
 export class ClusterDefaults {
   readonly #master: MasterClient;
   #pending: Promise<MasterDefaults> | null = null;
@@ -113,13 +98,13 @@ export class ClusterDefaults {
   /** @throws RockpoolError when no master answers */
   async properties(path: string, signal: Signal): Promise<Properties> {
     throwIfAborted(signal);
-    return propertiesAt(await untilAborted(this.#current(), signal), path);
+    return propertiesAt(await abortable(this.#current(), signal), path);
   }
 
   /** Runs for each file, so it does not copy the cluster's hundreds of properties. */
   async at(path: string, signal: Signal): Promise<DefaultsAtPath> {
     throwIfAborted(signal);
-    const layers = layersAt(await untilAborted(this.#current(), signal), path);
+    const layers = layersAt(await abortable(this.#current(), signal), path);
     return typedDefaults({ get: (key) => layers.findLast((one) => one.has(key))?.get(key) });
   }
 

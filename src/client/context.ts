@@ -2,17 +2,14 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
-
-import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
-import { TIMER_MS_MAX } from "../common/limits.ts";
 import { preferHealthy } from "../common/worker_faults.ts";
 import { Ejections } from "../rpc/ejections.ts";
 import type { RetryListener } from "../rpc/master_channel.ts";
 import type { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import type { Semaphores } from "../world/concurrency.ts";
 import type { Random } from "../world/ports.ts";
+import { throwIfAborted } from "../world/waiting.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, Patience } from "./options.ts";
@@ -155,47 +152,4 @@ export class WorkerDirectory {
 
 export function signalOf(options: CallOptions): Signal {
   return options.signal ?? null;
-}
-
-/** @throws RockpoolError CANCELLED when the signal has fired */
-export function throwIfAborted(signal: Signal): void {
-  if (signal?.aborted === true) throw cancelled(signal);
-}
-
-export function cancelled(signal: AbortSignal): RockpoolError {
-  return new RockpoolError("CANCELLED", `Cancelled: ${messageOf(signal.reason)}`, "", {
-    cause: signal.reason,
-  });
-}
-
-/** Waits for a time. @throws RockpoolError CANCELLED when the signal fires */
-export async function pause(delayMs: number, signal: Signal): Promise<void> {
-  try {
-    await sleep(delayMs, undefined, signal === null ? {} : { signal });
-  } catch (error) {
-    if (signal?.aborted) throw cancelled(signal);
-    throw error;
-  }
-}
-
-/** Settles like `work`, or with DEADLINE_EXCEEDED after `limitMs`. `work` itself goes on. */
-export async function within<T>(work: Promise<T>, limitMs: number, what: string): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(
-      () => reject(new RockpoolError("DEADLINE_EXCEEDED", `${what} took over ${limitMs} ms`)),
-      Math.min(limitMs, TIMER_MS_MAX),
-    );
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Waits until `work` has settled, or until the time is over. */
-export async function quiet(work: Promise<unknown>, limitMs: number): Promise<void> {
-  const over = work.catch(() => undefined);
-  await within(over, limitMs, "Waiting").catch(() => undefined);
 }

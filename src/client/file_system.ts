@@ -26,6 +26,7 @@ import type { Credentials } from "../rpc/channel.ts";
 import { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import { Semaphore, Semaphores } from "../world/concurrency.ts";
 import { nodeWorld } from "../world/node_world.ts";
+import { settlesWithin, throwIfAborted } from "../world/waiting.ts";
 import { ClusterAdmin } from "./admin/cluster_admin.ts";
 import { LoadJobs } from "./admin/load_jobs.ts";
 import { LoginTokens } from "./admin/login_tokens.ts";
@@ -35,14 +36,7 @@ import { checked } from "./checked_options.ts";
 import { ClusterDefaults } from "./cluster_defaults.ts";
 import { connectMasters, connectWorkers, proofOf } from "./connection/connections.ts";
 import { mastersOf, type ZooKeeperAsker } from "./connection/find_masters.ts";
-import {
-  type ClientContext,
-  DEFAULT_PATIENCE,
-  quiet,
-  signalOf,
-  throwIfAborted,
-  WorkerDirectory,
-} from "./context.ts";
+import { type ClientContext, DEFAULT_PATIENCE, signalOf, WorkerDirectory } from "./context.ts";
 import { appendChange, type Change, type Content, type Patch, patchChange } from "./edit/change.ts";
 import { type Edited, type EditOptions, editAtPath, FileEdit } from "./edit/file_edit.ts";
 import {
@@ -742,7 +736,10 @@ export class FileSystem {
 
   /** Closes every connection. Streams that are still open fail. */
   async close(): Promise<void> {
-    await Promise.all([this.sessions.close(), quiet(Promise.all(this.#background), BACKGROUND_MS)]);
+    await Promise.all([
+      this.sessions.close(),
+      settlesWithin(Promise.all(this.#background), BACKGROUND_MS),
+    ]);
     await Promise.all([this.#context.master.close(), this.#context.workerPort.close()]);
   }
 }

@@ -175,3 +175,8 @@ export const EXIT = {
   /** A broken invariant: a bug in Rockpool. */
   invariant: 72,
 } as const;
+
+/** A predicate for errors that have one of the statuses. */
+export function withStatus(...statuses: readonly StatusName[]): (error: unknown) => boolean {
+  return (error) => isRockpoolError(error) && statuses.includes(error.status);
+}

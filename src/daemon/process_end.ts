@@ -5,7 +5,7 @@
  */
 import { createHook } from "node:async_hooks";
 import { spawn } from "node:child_process";
-import { setTimeout as delay } from "node:timers/promises";
+import { sleep } from "../world/waiting.ts";
 
 /** Time for calls to file systems that are under way. A busy disk takes seconds for a sync. */
 const CALLS_MS = 5000;
@@ -50,7 +50,7 @@ export async function endProcess(
       onHang?.(waitedMs);
       endHard();
     }
-    await delay(LOOK_EVERY_MS);
+    await sleep(LOOK_EVERY_MS);
   }
   // Calls that began meanwhile may hang, too, and Node 26 does not list those for whole files.
   endAtOnce(exitCode, callsMs);

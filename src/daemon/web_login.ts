@@ -4,7 +4,6 @@
  */
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
-import { setTimeout as pause } from "node:timers/promises";
 import { isRockpoolError } from "../common/errors.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import type { Configuration } from "../conf/configuration.ts";
@@ -23,6 +22,7 @@ import type { PasswordCheck, SaslOptions } from "../rpc/sasl.ts";
 import { type LoginRules, type PasswordLogin, type WebUser, withLogin } from "../web/login.ts";
 import type { WebHandler } from "../web/server.ts";
 import { loginTokenHash } from "../world/login_token.ts";
+import { sleep } from "../world/waiting.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { edgeSecret, WatchedFile } from "./edge_secret.ts";
 import type { LazyClient } from "./process_web.ts";
@@ -121,7 +121,7 @@ function passwordLogin(
       const label = `web login on ${hostname()}`.slice(0, 100);
       const token = await tokens.add(user, { label, lifeMs: WEB_LOGIN_MS });
       // A standby gets to know it a moment after the leader.
-      for (let tries = 0; tries < 20 && (await userOf(token)) === null; tries += 1) await pause(50);
+      for (let tries = 0; tries < 20 && (await userOf(token)) === null; tries += 1) await sleep(50);
       return token;
     },
   };

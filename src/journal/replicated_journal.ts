@@ -10,11 +10,13 @@
  *   next leader may still commit the entry. Later answers are ignored.
  * @module
  */
+
 import { EXIT, messageOf, RockpoolError } from "../common/errors.ts";
 import type { LogIndex, MemberId, Term } from "../common/ids.ts";
 import { invariant, unreachable } from "../common/invariant.ts";
 import type { SoftState, StatePosition } from "../raft/messages.ts";
 import type { Timer, World } from "../world/ports.ts";
+import { deferred, within } from "../world/waiting.ts";
 import {
   type ConnectThread,
   checkTimings,
@@ -465,29 +467,20 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
 
   /** Checks a condition after each change of the members' status. */
   #untilStatus(isSo: () => boolean, timeoutMs: number, problem: () => string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const done = () => {
-        this.#statusWatchers.delete(watcher);
-        timer.cancel();
-      };
-      const watcher = () => {
-        if (isSo()) {
-          done();
-          resolve();
-        } else if (this.#state === "closed" || this.#softState.role !== "leader") {
-          done();
-          reject(this.#unavailable());
-        }
-      };
-      const timer = this.#options.world.timers.after(timeoutMs, () => {
-        done();
-        const remedy =
-          "Format the journal of that master, start it with the addresses of all masters, and look into its log";
-        reject(new RockpoolError("DEADLINE_EXCEEDED", problem(), remedy));
-      });
-      this.#statusWatchers.add(watcher);
-      watcher();
-    });
+    const { promise, resolve, reject } = deferred();
+    const watcher = () => {
+      if (isSo()) resolve();
+      else if (this.#state === "closed" || this.#softState.role !== "leader")
+        reject(this.#unavailable());
+    };
+    this.#statusWatchers.add(watcher);
+    watcher();
+    const remedy =
+      "Format the journal of that master, start it with the addresses of all masters, and look into its log";
+    const late = () => new RockpoolError("DEADLINE_EXCEEDED", problem(), remedy);
+    return within(promise, timeoutMs, late, this.#options.world).finally(() =>
+      this.#statusWatchers.delete(watcher),
+    );
   }
 
   async removeMember(address: string): Promise<void> {
@@ -539,29 +532,19 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   }
 
   #untilLeads(to: MemberId, address: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const done = () => {
-        this.#leaderWatchers.delete(watcher);
-        timer.cancel();
-      };
-      const watcher = (leader: MemberId | null) => {
-        if (leader !== to) return;
-        done();
-        resolve();
-      };
-      const timer = this.#options.world.timers.after(TRANSFER_TIMEOUT_MS, () => {
-        done();
-        reject(
-          new RockpoolError(
-            "DEADLINE_EXCEEDED",
-            `Leadership did not go to ${address} within ${TRANSFER_TIMEOUT_MS} ms`,
-            "Check that this master is up and has nearly all entries, and try again",
-          ),
-        );
-      });
-      this.#leaderWatchers.add(watcher);
-      watcher(this.#softState.leader);
-    });
+    const { promise, resolve } = deferred();
+    const watcher = (leader: MemberId | null) => leader === to && resolve();
+    this.#leaderWatchers.add(watcher);
+    watcher(this.#softState.leader);
+    const late = () =>
+      new RockpoolError(
+        "DEADLINE_EXCEEDED",
+        `Leadership did not go to ${address} within ${TRANSFER_TIMEOUT_MS} ms`,
+        "Check that this master is up and has nearly all entries, and try again",
+      );
+    return within(promise, TRANSFER_TIMEOUT_MS, late, this.#options.world).finally(() =>
+      this.#leaderWatchers.delete(watcher),
+    );
   }
 
   /** May be called again, even during a close. */

@@ -28,13 +28,13 @@ import {
 } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { setTimeout as rest } from "node:timers/promises";
 import { open, type RootDatabase, type Transaction } from "lmdb";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { crc32c } from "../kernels/fallback.ts";
 import { bootId } from "../world/boot_id.ts";
 import { mountingOf } from "../world/mounting.ts";
+import { sleep } from "../world/waiting.ts";
 import type {
   KeyValue,
   KeyValueReader,
@@ -273,7 +273,7 @@ class LmdbKeyValueStore implements KeyValueStore {
     try {
       const { head, lengthBytes } = this.#headNow();
       // Pages are copied as they are, and the log before the image is then trimmed.
-      await snapshot.check(() => rest(CHECK_REST_MS));
+      await snapshot.check(() => sleep(CHECK_REST_MS));
       await copyPages(this.#folder.disk, {
         from: join(this.#folder.path, STORE),
         to: path,

@@ -2,11 +2,13 @@
  * One encrypted connection to a server of an LDAP directory.
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import { connect, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { Client } from "ldapts";
 import { dialSocket } from "../world/dialer.ts";
+import { within } from "../world/waiting.ts";
 
 /** Time for all that is asked on one connection. */
 const TIMEOUT_MS = 4000;
@@ -65,14 +67,9 @@ export async function withServer<T>(
     if (!isSecure) await client.startTLS(trust);
     return work(client);
   };
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer in ${TIMEOUT_MS} ms`)), TIMEOUT_MS);
-  });
   try {
-    return await Promise.race([talk(), late]);
+    return await within(talk(), TIMEOUT_MS, () => new Error(`no answer in ${TIMEOUT_MS} ms`));
   } finally {
-    clearTimeout(timer);
     socket.on("error", () => undefined); // nobody needs the connection any more
     socket.destroy();
   }

@@ -2,13 +2,14 @@
  * Files that clients of the REST API have open. A request names one by its number.
  * @module
  */
+
 import { finished } from "node:stream/promises";
-import { within } from "../client/context.ts";
 import type { OpenedFile } from "../client/read/opened_file.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { RockpoolError } from "../common/errors.ts";
 import type { Random } from "../world/ports.ts";
+import { within } from "../world/waiting.ts";
 
 const STREAMS_MAX = 1024;
 /** A file that is written and left alone for this long is given up, which leaves no file. */

@@ -7,12 +7,14 @@
  * sees a cancellation.
  * @module
  */
+
 import { performance } from "node:perf_hooks";
 import { DecodeError } from "../common/bytes.ts";
 import { type ErrorReason, RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
 import type { DataThread } from "../data_plane/data_thread.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
+import { orTimeout } from "../world/waiting.ts";
 import { cancelledBy } from "./message_stream.ts";
 import type { CallContext, Caller, Presence } from "./service.ts";
 
@@ -187,7 +189,7 @@ export class CallRunner {
     const idle = new Promise<void>((resolve) => {
       this.#onIdle = resolve;
     });
-    await within(graceMs, idle);
+    await orTimeout(idle, graceMs);
   }
 
   /** Runs a handler. @returns the final status; null for OK */
@@ -276,16 +278,6 @@ function shortened(text: string, charsMax: number): string {
       ? `${text.slice(0, charsMax - endChars - 1)}…${text.slice(-endChars)}`
       : text;
   return Buffer.from(kept, "utf8").toString("utf8");
-}
-
-/** Resolves together with `done`, or after `timeMs`. */
-export async function within(timeMs: number, done: Promise<void>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, timeMs);
-  });
-  await Promise.race([done, timeout]);
-  clearTimeout(timer);
 }
 
 /** The error of `listen`. */

@@ -22,6 +22,7 @@ import {
   SaslAuthenticationService,
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
+import { abortable, throwIfAborted } from "../world/waiting.ts";
 import { callTracer } from "./call_trace.ts";
 import { ClientCall, type ClientCallOptions, requestFields } from "./client_call.ts";
 import type { ClientConnection } from "./client_connection.ts";
@@ -363,12 +364,12 @@ class Http2Channel implements RpcChannel {
     this.#throwIfClosed();
     throwIfAborted(signal);
     if (isAuthenticated === false || this.#options.auth.kind === "none")
-      return orAborted(this.#connect(), signal);
+      return abortable(this.#connect(), signal);
     const nowMs = performance.now();
     if (this.#login === null) this.#login = this.#logIn();
     else if (nowMs - this.#loginUsedMs > LOGIN_IDLE_MS_MAX) this.#login = this.#renew(this.#login);
     this.#loginUsedMs = nowMs;
-    return orAborted(this.#login, signal);
+    return abortable(this.#login, signal);
   }
 
   /** The former login ends last, or the server would conclude that its client has left. */
@@ -517,25 +518,4 @@ function unreachableServer(address: string, why: string): RockpoolError {
     `Cannot connect to ${address}: ${why}`,
     "Check that the process runs and that the address is right",
   );
-}
-
-function throwIfAborted(signal: AbortSignal | undefined): void {
-  if (signal?.aborted === true)
-    throw new RockpoolError("CANCELLED", "The call was cancelled", "", { cause: signal.reason });
-}
-
-/** Settles like `promise`, unless the signal fires first. */
-async function orAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return promise;
-  throwIfAborted(signal);
-  let onAbort: (() => void) | undefined;
-  const aborted = new Promise<never>((_resolve, reject) => {
-    onAbort = () => reject(new RockpoolError("CANCELLED", "The call was cancelled"));
-    signal.addEventListener("abort", onAbort);
-  });
-  try {
-    return await Promise.race([promise, aborted]);
-  } finally {
-    if (onAbort !== undefined) signal.removeEventListener("abort", onAbort);
-  }
 }

@@ -15,6 +15,7 @@ import { invariant } from "../common/invariant.ts";
 import { RoundTrips } from "../common/round_trips.ts";
 import { Payload } from "../data_plane/payload.ts";
 import { guard, standingOf } from "../tls/door.ts";
+import { orTimeout } from "../world/waiting.ts";
 import {
   type CallRules,
   CallRunner,
@@ -22,7 +23,6 @@ import {
   type RpcServerOptions,
   type Status,
   type TransportCall,
-  within,
 } from "./call_runner.ts";
 import type { Incoming } from "./chunks.ts";
 import { flattened, openChunk } from "./chunks.ts";
@@ -169,9 +169,9 @@ export class GrpcServer implements RpcServer {
     const closed = new Promise<void>((resolve) => this.#server.tryShutdown(() => resolve()));
     await this.#runner.idle(graceMs);
     for (const end of [...this.#attendants]) end();
-    await within(Math.min(graceMs, GOODBYE_MS), closed);
+    await orTimeout(closed, Math.min(graceMs, GOODBYE_MS));
     this.#server.forceShutdown();
-    await within(GOODBYE_MS, closed);
+    await orTimeout(closed, GOODBYE_MS);
   }
 
   #handlerOf(method: Method, rules: CallRules): grpc.UntypedHandleCall {

@@ -2,6 +2,7 @@
  * Serves service tables over gRPC, with the HTTP/2 engine of src/h2.
  * @module
  */
+
 import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { fieldOf } from "../h2/fields.ts";
 import { Http2Listener } from "../h2/listener.ts";
@@ -11,13 +12,8 @@ import type { Origin, SocketOptions } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import type { ChunkTag } from "../kernels/block_kernel.ts";
-import {
-  type CallRules,
-  CallRunner,
-  cannotListen,
-  type RpcServerOptions,
-  within,
-} from "./call_runner.ts";
+import { orTimeout } from "../world/waiting.ts";
+import { type CallRules, CallRunner, cannotListen, type RpcServerOptions } from "./call_runner.ts";
 import type { CallHandler } from "./grpc_stream.ts";
 import { GrpcStream } from "./grpc_stream.ts";
 import type { H2CallOptions } from "./h2_call.ts";
@@ -163,10 +159,10 @@ export class H2Server implements RpcServer {
     const closed = Promise.all([this.#listener.drain(), this.#threads?.drain()]).then(() => {});
     await this.#runner.idle(graceMs);
     for (const end of [...this.#attendants]) end();
-    await within(Math.min(graceMs, GOODBYE_MS), closed);
+    await orTimeout(closed, Math.min(graceMs, GOODBYE_MS));
     this.#listener.destroy();
     this.#threads?.destroy();
-    await within(GOODBYE_MS, closed);
+    await orTimeout(closed, GOODBYE_MS);
   }
 
   #onRequest(stream: Http2Stream, fields: readonly Field[], origin: Origin): StreamHandler | null {

@@ -2,9 +2,11 @@
  * One master as a client knows it: its channel, the calls that wait for it, and its last term.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { type GetRoleResponse, MasterRole } from "../proto/gen/master_role.ts";
 import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
+import { SingleFlight } from "../world/concurrency.ts";
 import type { RpcChannel } from "./channel.ts";
 import { OverdueCalls } from "./overdue_calls.ts";
 
@@ -29,7 +31,7 @@ export class KnownMaster {
   readonly #options: KnownMasterOptions;
   #requiredClusterId: string | undefined;
   #term = 0;
-  #refreshing: Promise<GetRoleResponse | null | undefined> | null = null;
+  readonly #refreshing = new SingleFlight<GetRoleResponse | null | undefined>();
 
   constructor(options: KnownMasterOptions) {
     this.channel = options.channel;
@@ -53,12 +55,7 @@ export class KnownMaster {
    * @returns null from a master without this method; undefined without an answer
    */
   refresh(): Promise<GetRoleResponse | null | undefined> {
-    this.#refreshing ??= this.#askRole(undefined)
-      .catch(() => undefined) // a master that does not answer has no news
-      .finally(() => {
-        this.#refreshing = null;
-      });
-    return this.#refreshing;
+    return this.#refreshing.run(() => this.#askRole(undefined).catch(() => undefined));
   }
 
   /** @throws RockpoolError unless this master leads */

@@ -6,14 +6,15 @@
  * another one leads. It does not look at the bytes, so logins and TLS stay end to end.
  * @module
  */
+
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { parseHostPort } from "../conf/key_spec.ts";
 import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
 import { dial } from "../tls/dial.ts";
+import { sleepUnlessAborted } from "../world/waiting.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
-import { pause } from "./pause.ts";
 
 /** Shorter than an election, so that a question is overdue by the time there is a new leader. */
 const ASK_EVERY_MS = 250;
@@ -57,7 +58,7 @@ export class LeaderRelay {
     const { signal } = this.#closed;
     while (!signal.aborted) {
       if (this.#clients.size > 0) await this.#findLeader();
-      await pause(ASK_EVERY_MS, undefined, signal);
+      await sleepUnlessAborted(ASK_EVERY_MS, signal);
     }
   }
 

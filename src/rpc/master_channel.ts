@@ -16,6 +16,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { MASTER_CALLS_MAX } from "../common/limits.ts";
 import type { GetRoleResponse } from "../proto/gen/master_role.ts";
 import { Semaphore } from "../world/concurrency.ts";
+import { onAbort, sleepUnlessAborted, throwIfAborted, within } from "../world/waiting.ts";
 import {
   authorityOf,
   type CallOptions,
@@ -26,7 +27,6 @@ import {
 } from "./channel.ts";
 import { KnownMaster } from "./known_master.ts";
 import { isOperation, stopwatch, withAge } from "./operation_age.ts";
-import { pause } from "./pause.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
 import { DEFAULT_RETRY_POLICY, Retries, type RetryPolicy } from "./retry.ts";
 import { ENCODED, type MethodShape } from "./service.ts";
@@ -282,20 +282,10 @@ export class MasterChannel {
     }
   }
 
-  async #firstInquiry(budgetMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const patience = new AbortController();
-    const late = pause(budgetMs, signal, patience.signal).then(() => {
-      if (patience.signal.aborted) return;
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `Nobody said within ${budgetMs} ms where the masters are`,
-      );
-    });
-    try {
-      await Promise.race([this.#askForMasters(), late]);
-    } finally {
-      patience.abort();
-    }
+  #firstInquiry(budgetMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const late = () =>
+      new RockpoolError("UNAVAILABLE", `Nobody said within ${budgetMs} ms where the masters are`);
+    return within(this.#askForMasters(), budgetMs, late, { signal });
   }
 
   async #inquireUntil(signal: AbortSignal): Promise<void> {
@@ -303,7 +293,7 @@ export class MasterChannel {
       // If the inquiry fails, the known masters are still asked.
       if (performance.now() - this.#inquiredMs >= INQUIRE_EVERY_MS)
         await this.#askForMasters().catch(() => undefined);
-      await pause(INQUIRE_EVERY_MS, undefined, signal);
+      await sleepUnlessAborted(INQUIRE_EVERY_MS, signal);
     }
   }
 
@@ -396,7 +386,8 @@ export class MasterChannel {
     // The search for the leader has its own pauses. A further pause is needed only for a master
     // that claims to lead and keeps failing.
     if (this.#masters.length > 1 && retries.failures === 1) return;
-    await pause(pauseMs, signal, this.#closed.signal);
+    await sleepUnlessAborted(pauseMs, signal, this.#closed.signal);
+    throwIfAborted(signal);
     if (this.#closed.signal.aborted) throw error;
   }
 
@@ -438,8 +429,7 @@ class DelayedAbort {
   constructor(caller: AbortSignal, settleMs: number) {
     this.#caller = caller;
     this.#settleMs = settleMs;
-    caller.addEventListener("abort", this.#onAbort);
-    if (caller.aborted) this.#onAbort();
+    onAbort(caller, this.#onAbort);
   }
 
   get signal(): AbortSignal {

@@ -8,8 +8,9 @@
  * last caller.
  * @module
  */
+
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
-import { pause } from "./pause.ts";
+import { deferred, orTimeout, sleepUnlessAborted } from "../world/waiting.ts";
 
 export type PrimaryFinderOptions = {
   /** "host:port" of every initially known master. */
@@ -108,12 +109,8 @@ export class PrimaryFinder {
     this.#search ??= this.#begin();
     const search = this.#search;
     search.callerCount++;
-    const patience = new AbortController();
     try {
-      const winner = await Promise.race([
-        search.found,
-        pause(budgetMs, signal, patience.signal).then(() => null),
-      ]);
+      const winner = await orTimeout(search.found, budgetMs, { signal });
       if (winner !== null) return winner;
       throw new RockpoolError(
         "UNAVAILABLE",
@@ -122,7 +119,6 @@ export class PrimaryFinder {
         { reason: "NO_LEADER" },
       );
     } finally {
-      patience.abort();
       search.callerCount--;
       if (search.callerCount === 0) this.#end(search);
     }
@@ -130,12 +126,7 @@ export class PrimaryFinder {
 
   #begin(): Search {
     const stop = new AbortController();
-    let resolve: (index: number) => void = () => {};
-    let fail: (error: RockpoolError) => void = () => {};
-    const found = new Promise<number>((fulfil, reject) => {
-      resolve = fulfil;
-      fail = reject;
-    });
+    const { promise: found, resolve, reject: fail } = deferred<number>();
     found.catch(() => undefined); // the callers get the error
     const headStartOver = new AbortController();
     const lastError = "nobody answered";
@@ -178,7 +169,7 @@ export class PrimaryFinder {
     const { signal } = search.stop;
     const { headStartMs = HEAD_START_MS } = this.#options;
     const isFirst = index === this.#lastLeader;
-    if (!isFirst) await pause(headStartMs, undefined, search.headStartOver.signal);
+    if (!isFirst) await sleepUnlessAborted(headStartMs, search.headStartOver.signal);
     for (let pauseMs = PROBE_PAUSE_MIN_MS; !signal.aborted; ) {
       try {
         await this.#options.probe(index, signal);
@@ -188,7 +179,7 @@ export class PrimaryFinder {
         if (!signal.aborted) this.#note(index, search, error);
         if (isFirst) search.headStartOver.abort();
       }
-      await pause(pauseMs * (1 + PROBE_JITTER * Math.random()), undefined, signal);
+      await sleepUnlessAborted(pauseMs * (1 + PROBE_JITTER * Math.random()), signal);
       const growth = pauseMs < PROBE_PAUSE_KNEE_MS ? PROBE_PAUSE_GROWTH : PROBE_PAUSE_SLOW_GROWTH;
       pauseMs = Math.min(PROBE_PAUSE_MAX_MS, pauseMs * growth);
     }

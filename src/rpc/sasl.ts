@@ -22,6 +22,7 @@ import {
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
 import { loginTokenHash } from "../world/login_token.ts";
+import { deferred, onAbort } from "../world/waiting.ts";
 import type { Authenticator } from "./call_runner.ts";
 import {
   bidi,
@@ -325,14 +326,11 @@ function loginId(message: SaslMessage, mayBeCustom: boolean): string {
 
 /** The same messages until `signal` fires. Then the stream ends without an error. */
 async function* endedBy<T>(messages: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
-  const ended = new Promise<IteratorResult<T, undefined>>((resolve) => {
-    const finish = () => resolve({ value: undefined, done: true });
-    if (signal.aborted) finish();
-    else signal.addEventListener("abort", finish);
-  });
+  const ended = deferred<IteratorResult<T, undefined>>();
+  using _ = onAbort(signal, () => ended.resolve({ value: undefined, done: true }));
   const iterator = messages[Symbol.asyncIterator]();
   for (;;) {
-    const next = await Promise.race([iterator.next(), ended]);
+    const next = await Promise.race([iterator.next(), ended.promise]);
     if (next.done === true) return;
     yield next.value;
   }

@@ -6,8 +6,9 @@
  * callers that arrive in between share the next one.
  * @module
  */
+
 import { performance } from "node:perf_hooks";
-import { pause } from "./pause.ts";
+import { sleep } from "../world/waiting.ts";
 
 /** Pause after each answer, as a multiple of the time that it took. */
 const REST_FACTOR = 9;
@@ -30,7 +31,7 @@ export class SharedAnswer<T> {
 
   async #answer(): Promise<T> {
     // Waits at least until the next turn, so that callers of this turn share the answer.
-    await pause(Math.max(0, this.#restUntilMs - performance.now()));
+    await sleep(Math.max(0, this.#restUntilMs - performance.now()));
     this.#next = null;
     const startedMs = performance.now();
     try {

@@ -11,13 +11,13 @@
  * `rockpool.s3.beside`, and unlike other directories leaves the mounted prefixes visible.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { AS_KNOWN, type StatusOptions } from "../client/options.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { ignoring } from "../common/errors.ts";
 import { canonicalLocation } from "../common/store_location.ts";
+import { sleep } from "../world/waiting.ts";
 import { S3Error } from "./errors.ts";
 import { compareKeys, type Listed, type ListingQuery, type Tree } from "./key_order.ts";
 import { mergedPages, type Pages } from "./merged_pages.ts";
@@ -247,7 +247,7 @@ export class BucketLayouts {
 
 /** To be awaited after a mounted bucket has gained or lost its directory. */
 export async function layoutForgottenByAll(): Promise<void> {
-  await delay(FORGOTTEN_MS);
+  await sleep(FORGOTTEN_MS);
 }
 
 async function findLayout(

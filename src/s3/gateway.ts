@@ -8,7 +8,6 @@
 
 import { randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { quiet } from "../client/context.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
@@ -20,6 +19,7 @@ import { Connections } from "../web/connections.ts";
 import { Semaphore } from "../world/concurrency.ts";
 import { onHangUp } from "../world/hang_up.ts";
 import { HeaderCache } from "../world/header_cache.ts";
+import { settlesWithin } from "../world/waiting.ts";
 import { withQueryHeaders } from "./auth/query_headers.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./auth/signature.ts";
 import { checkSignatureV2, isSignedV2, withSignedHeaders } from "./auth/signature_v2.ts";
@@ -210,7 +210,7 @@ export class S3Gateway {
       this.#server.closeAllConnections();
     });
     // Their clients remove what is half written.
-    await quiet(Promise.all(this.#serving), CLEAN_UP_MS);
+    await settlesWithin(Promise.all(this.#serving), CLEAN_UP_MS);
     await this.#tagQueue.close();
     await this.#options.clients.close();
   }

@@ -4,8 +4,8 @@
  * Another gateway may switch locks on. It answers only when no gateway remembers the time before.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { BoundedMap } from "../common/bounded_map.ts";
+import { sleep } from "../world/waiting.ts";
 import type { BucketLocks } from "./locks.ts";
 
 const KEPT_MS = 200;
@@ -39,5 +39,5 @@ export class KnownLocks {
 
 /** To be awaited after the locks of a bucket were changed. */
 export async function forgottenByAll(): Promise<void> {
-  await delay(ANSWER_AFTER_MS);
+  await sleep(ANSWER_AFTER_MS);
 }

@@ -5,6 +5,7 @@
  * does, and ends with the result or with an error, for which clients look in it.
  * @module
  */
+import { settlesWithin } from "../world/waiting.ts";
 import { type S3Reply, xmlReply } from "./call.ts";
 import { s3ErrorOf } from "./errors.ts";
 import { XML_HEAD, type XmlValue, xmlError, xmlRoot } from "./xml.ts";
@@ -14,26 +15,9 @@ const SIGN_OF_LIFE_MS = 10_000;
 
 type Content = { readonly [name: string]: XmlValue };
 
-/** Whether the work ends within the time. */
-async function endsSoon(work: Promise<unknown>): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(resolve, SIGN_OF_LIFE_MS, false);
-  });
-  const ended = work.then(
-    () => true,
-    () => true,
-  );
-  try {
-    return await Promise.race([ended, late]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
 async function* slowDocument(root: string, result: Promise<Content>): AsyncGenerator<string> {
   yield XML_HEAD;
-  while (!(await endsSoon(result))) yield " ";
+  while (!(await settlesWithin(result, SIGN_OF_LIFE_MS))) yield " ";
   try {
     yield xmlRoot(root, await result);
   } catch (error) {
@@ -45,7 +29,7 @@ async function* slowDocument(root: string, result: Promise<Content>): AsyncGener
 /** @param root the name of the document's root element */
 export async function patiently(root: string, work: () => Promise<Content>): Promise<S3Reply> {
   const result = work();
-  if (await endsSoon(result)) return xmlReply(root, await result);
+  if (await settlesWithin(result, SIGN_OF_LIFE_MS)) return xmlReply(root, await result);
   const headers = { "content-type": "application/xml" };
   return { status: 200, headers, body: slowDocument(root, result) };
 }

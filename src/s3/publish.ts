@@ -13,9 +13,10 @@ import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { isSmallFile, type LeaseOptions, writeReplayable } from "../client/write/small_files.ts";
 import type { ServerEncryption } from "../common/encryption.ts";
-import { hasReason, ignoring, isRockpoolError } from "../common/errors.ts";
+import { hasReason, ignoring, isRockpoolError, withStatus } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { orNull } from "../common/or_null.ts";
+import { retry } from "../world/waiting.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
@@ -101,17 +102,16 @@ async function inDirectory<T>(
   { path, root }: Publication,
   step: () => Promise<T>,
 ): Promise<T> {
-  for (let tries = 1; ; tries++) {
-    try {
-      if (tries > 1) await makeParents(files, root, path);
-      return await step();
-    } catch (error) {
-      if (hasReason(error, "IS_DIRECTORY"))
-        throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
-      if (hasReason(error, "PARENT_IS_FILE")) refuseParent(error);
-      if (!isRockpoolError(error, "NOT_FOUND") || tries === CREATE_TRIES) throw error;
-    }
-  }
+  const retries = { attemptsMax: CREATE_TRIES, retryIf: withStatus("NOT_FOUND") };
+  return retry(retries, async (attempt) => {
+    if (attempt > 1) await makeParents(files, root, path);
+    return step();
+  }).catch((error: unknown) => {
+    if (hasReason(error, "IS_DIRECTORY"))
+      throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
+    if (hasReason(error, "PARENT_IS_FILE")) refuseParent(error);
+    throw error;
+  });
 }
 
 /** Whether a gateway of an earlier release writes a file in its place, or has left it there. */

@@ -2,11 +2,12 @@
  * Reads of objects: GetObject, HeadObject, GetObjectAttributes.
  * @module
  */
-import { pause } from "../client/context.ts";
+
 import { backoffMs } from "../common/backoff.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { withStatus } from "../common/errors.ts";
 import { CONTENT_HEADERS, DEFAULT_TYPE } from "../common/object_headers.ts";
 import { bytesOfEach } from "../data_plane/payload.ts";
+import { retry } from "../world/waiting.ts";
 import type { PartRun } from "./attributes.ts";
 import {
   checkHeaderValue,
@@ -164,15 +165,12 @@ async function* pausedAtFirst(bytes: AsyncGenerator<Uint8Array>) {
 const REPLACED_PAUSE = { minMs: 1, maxMs: 250 };
 
 /** Reads the object that is there, also while others replace it again and again. */
-async function read(call: S3Call, isHead: boolean): Promise<S3Reply> {
-  for (let tries = 1; ; tries++)
-    try {
-      return await readVersion(call, isHead, tries === 1);
-    } catch (error) {
-      // Its bytes went with it before the first one was read.
-      if (!isRockpoolError(error, "OUT_OF_RANGE") || tries === CHANGED_TRIES) throw error;
-      await pause(backoffMs(tries, REPLACED_PAUSE), call.signal);
-    }
+function read(call: S3Call, isHead: boolean): Promise<S3Reply> {
+  const retryIf = withStatus("OUT_OF_RANGE"); // the object went before its first byte was read
+  const delayMs = (attempt: number) => backoffMs(attempt, REPLACED_PAUSE);
+  return retry({ attemptsMax: CHANGED_TRIES, retryIf, delayMs, signal: call.signal }, (attempt) =>
+    readVersion(call, isHead, attempt === 1),
+  );
 }
 
 async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean): Promise<S3Reply> {

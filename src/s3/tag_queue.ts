@@ -3,14 +3,15 @@
  * that. The rest is retried in the background for as long as this gateway runs.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
-import { quiet } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { AS_KNOWN } from "../client/options.ts";
 import type { UserClients } from "../client/user_clients.ts";
-import { ignoring, isRockpoolError } from "../common/errors.ts";
+import { ignoring, withStatus } from "../common/errors.ts";
+import { backgroundTimers } from "../world/node_world.ts";
+import { retry, settlesWithin } from "../world/waiting.ts";
 import { ATTRIBUTE, decodeAttributes } from "./attributes.ts";
 import { isInBucket } from "./stored_headers.ts";
 
@@ -54,25 +55,19 @@ export class TagQueue {
       .catch(this.#onFailure)
       .finally(() => this.#pending.delete(sending));
     this.#pending.add(sending);
-    await (this.#pending.size > PENDING_MAX ? sending : quiet(sending, WAIT_MS));
+    await (this.#pending.size > PENDING_MAX ? sending : settlesWithin(sending, WAIT_MS));
   }
 
-  async #send(files: FileSystem, path: string): Promise<void> {
+  #send(files: FileSystem, path: string): Promise<void> {
     const { signal } = this.#closed;
-    for (;;) {
-      try {
-        return await storeTags(files, path, signal);
-      } catch (error) {
-        const isOutage =
-          isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
-        if (!isOutage || signal.aborted) throw error;
-      }
-      await sleep(RETRY_MS, undefined, { ref: false });
-    }
+    const isOutage = withStatus("UNAVAILABLE", "DEADLINE_EXCEEDED");
+    const retryIf = (error: unknown) => isOutage(error) && !signal.aborted;
+    const retries = { attemptsMax: Infinity, retryIf, delayMs: () => RETRY_MS };
+    return retry({ ...retries, timers: backgroundTimers }, () => storeTags(files, path, signal));
   }
 
   async close(): Promise<void> {
-    await quiet(Promise.all(this.#pending), WAIT_MS);
+    await settlesWithin(Promise.all(this.#pending), WAIT_MS);
     this.#closed.abort();
   }
 }

@@ -24,13 +24,13 @@
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path/posix";
-import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { SeenPath } from "../client/master_options.ts";
 import { STAYS } from "../client/options.ts";
 import { type ServerEncryption, SSE_S3, usesKms } from "../common/encryption.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
+import { sleep } from "../world/waiting.ts";
 import {
   decodeAttributes,
   encodeAttributes,
@@ -356,7 +356,7 @@ export class Uploads {
   /** Gives the completion that has the turn time to end. A repeated request would take it away. */
   async waitForEnd({ path }: Upload, signal: AbortSignal): Promise<void> {
     for (let looks = 0; looks < END_LOOKS_MAX && (await this.#objects.files.exists(path)); looks++)
-      await pause(END_PAUSE_MS, signal);
+      await sleep(END_PAUSE_MS, { signal });
   }
 
   /** The upload as it must stay. @throws S3Error NoSuchUpload, ServiceUnavailable */

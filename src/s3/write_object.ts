@@ -6,6 +6,7 @@
 import { setMaxListeners } from "node:events";
 import type { ReadRange } from "../client/read/opened_file.ts";
 import { Semaphore } from "../world/concurrency.ts";
+import { retry } from "../world/waiting.ts";
 import { describedBy, NO_ATTRIBUTES, type ObjectAttributes } from "./attributes.ts";
 import {
   checkOwner,
@@ -286,23 +287,20 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
 
 export const copyObject: Handler = async (call) => {
   const { bucket, key, objects } = call;
-  let write = await prepareCopy(call);
-  return patiently("CopyObjectResult", async () => {
-    for (let tries = 1; ; tries++)
-      try {
-        const { etag, checksum } = await write();
-        const now = await objects.find(bucket, key);
-        return {
-          ETag: quoted(etag),
-          LastModified: isoTime(now?.etag === etag ? now.modifiedMs : call.nowMs),
-          ...checksumElements(checksum),
-        };
-      } catch (error) {
-        if (!(error instanceof Overtaken) || tries === CHANGED_TRIES) throw error;
-        // A copy onto itself begins anew with the object that others have left.
-        write = await prepareCopy(call);
-      }
-  });
+  const first = await prepareCopy(call);
+  const copy = async (attempt: number) => {
+    // A copy onto itself begins anew with the object that others have left.
+    const write = attempt === 1 ? first : await prepareCopy(call);
+    const { etag, checksum } = await write();
+    const now = await objects.find(bucket, key);
+    return {
+      ETag: quoted(etag),
+      LastModified: isoTime(now?.etag === etag ? now.modifiedMs : call.nowMs),
+      ...checksumElements(checksum),
+    };
+  };
+  const retryIf = (error: unknown) => error instanceof Overtaken;
+  return patiently("CopyObjectResult", () => retry({ attemptsMax: CHANGED_TRIES, retryIf }, copy));
 };
 
 /** There is one version of each object, called "null". */

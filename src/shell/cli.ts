@@ -12,6 +12,7 @@
 import { join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
+import { onAbort } from "../world/waiting.ts";
 import {
   canonicalWords,
   type Found,
@@ -382,13 +383,11 @@ function givenUp(console: Console, makesFiles: boolean): Promise<number> {
       makesFiles
         ? reject(new RockpoolError("UNKNOWN", "The clean-up took too long", LOOK_REMEDY))
         : resolve(isInterrupted(console) ? EXIT_INTERRUPTED : EXIT_FAILED);
-    const wait = () => {
+    onAbort(signal, () => {
       setTimeout(giveUp, makesFiles ? CLEANUP_MS : PATIENCE_MS).unref();
       const text = "Removing incomplete files; Ctrl-C again leaves them there\n";
       if (makesFiles) setTimeout(() => console.err(text), PATIENCE_MS).unref();
-    };
-    if (signal.aborted) wait();
-    else signal.addEventListener("abort", wait, { once: true });
+    });
   });
 }
 

@@ -9,8 +9,11 @@
  * printed, since the user is typing a command.
  * @module
  */
+
 import { RockpoolError } from "../common/errors.ts";
 import { knownNames } from "../conf/keys.ts";
+import { backgroundTimers } from "../world/node_world.ts";
+import { orTimeout } from "../world/waiting.ts";
 import {
   canonicalWords,
   type Found,
@@ -273,11 +276,8 @@ async function withSession(
   const quiet: Console = { ...console, err: () => {} };
   const session = new Session(quiet, properties, askZooKeeper);
   session.limitPatience(PATIENCE_MS);
-  const late = new Promise<readonly string[]>((resolve) => {
-    setTimeout(() => resolve([]), PATIENCE_MS).unref();
-  });
   try {
-    return await Promise.race([ask(session), late]);
+    return (await orTimeout(ask(session), PATIENCE_MS, { timers: backgroundTimers })) ?? [];
   } finally {
     await session.close();
   }

@@ -2,6 +2,7 @@
  * Caches the OAuth access token of a cloud identity, and renews it before it expires.
  * @module
  */
+import { within } from "../world/waiting.ts";
 import { StoreError } from "./store_error.ts";
 
 export type AccessToken = { readonly text: string; readonly expiresMs: number };
@@ -38,12 +39,11 @@ export function cachedTokens(login: () => Promise<AccessToken>): () => Promise<s
 
 /** The vendors' libraries make some requests without a timeout, and all callers would wait. */
 function withTimeout(login: Promise<AccessToken>): Promise<AccessToken> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => {
-      const message = `No token from the identity provider within ${LOGIN_TIMEOUT_MS / 1000} s`;
-      const remedy = "Check the connection to it; outside the cloud, set the store's credentials";
-      reject(new StoreError("UNAVAILABLE", message, remedy, true));
-    }, LOGIN_TIMEOUT_MS);
-    void login.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
+  const message = `No token from the identity provider within ${LOGIN_TIMEOUT_MS / 1000} s`;
+  const remedy = "Check the connection to it; outside the cloud, set the store's credentials";
+  return within(
+    login,
+    LOGIN_TIMEOUT_MS,
+    () => new StoreError("UNAVAILABLE", message, remedy, true),
+  );
 }

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { forEachOf } from "./attempts.ts";
+import { forEachLimited } from "../world/concurrency.ts";
 
-test("forEachOf() begins no more after an error, and waits for what had begun", async () => {
+test("forEachLimited() begins no more after an error, and waits for what had begun", async () => {
   const begun: number[] = [];
   let endedCount = 0;
   let release = () => {};
   const held = new Promise<void>((resolve) => {
     release = resolve;
   });
-  const work = forEachOf([1, 2, 3, 4], 2, async (item) => {
+  const work = forEachLimited([1, 2, 3, 4], 2, async (item) => {
     begun.push(item);
     if (item === 1) throw new Error("refused");
     await held;

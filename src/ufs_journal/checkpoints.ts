@@ -10,6 +10,7 @@
  * Failures in the background are reported and tried again later; the log goes on meanwhile.
  * @module
  */
+
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { LogIndex, Term } from "../common/ids.ts";
 import {
@@ -28,6 +29,7 @@ import type { JournalFileSystem } from "../journal/log/file_system.ts";
 import type { Crc32c } from "../journal/log/record.ts";
 import type { StatePosition } from "../raft/messages.ts";
 import type { LogStore } from "../ufs/log_store.ts";
+import { SingleFlight } from "../world/concurrency.ts";
 import type { World } from "../world/ports.ts";
 import type { UfsLog } from "./ufs_log.ts";
 
@@ -79,7 +81,7 @@ export class Checkpoints {
   #afterOutageMs = Number.NEGATIVE_INFINITY;
   #madeMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
-  #making: Promise<StatePosition> | null = null;
+  readonly #making = new SingleFlight<StatePosition>();
   #merging = false;
   /** First indexes of this leadership's objects that are not merged yet. */
   #starts: LogIndex[] = [];
@@ -152,7 +154,7 @@ export class Checkpoints {
     const isLate = nowMs - this.#madeMs >= intervalMs && this.#commandCount >= TIMED_ENTRIES_MIN;
     const isOwed =
       this.#isAfterOutage(this.#appliedIndex) && nowMs - this.#afterOutageMs >= OUTAGES_APART_MS;
-    if (this.#making === null && (this.#commandCount >= entries || isLate || isOwed))
+    if (this.#making.pending() === null && (this.#commandCount >= entries || isLate || isOwed))
       this.make().catch(() => {}); // `make` reports its failure and tries again later
     if (this.#merging || this.#starts.length < merging.countMin) return;
     const before = log.passedBefore(end - merging.lag);
@@ -200,15 +202,12 @@ export class Checkpoints {
    * @throws RockpoolError of the state or the store
    */
   make(): Promise<StatePosition> {
-    this.#making ??= this.#make()
-      .catch((error: unknown) => {
+    return this.#making.run(() =>
+      this.#make().catch((error: unknown) => {
         this.#failed(error);
         throw error;
-      })
-      .finally(() => {
-        this.#making = null;
-      });
-    return this.#making;
+      }),
+    );
   }
 
   async #make(): Promise<StatePosition> {

@@ -25,7 +25,7 @@ import {
 } from "../journal/api/journal_protocol.ts";
 import { memberIdOf } from "../journal/api/member_ids.ts";
 import type { StatePosition } from "../raft/messages.ts";
-import { Idle, Pauses } from "../world/waiting.ts";
+import { Idle, orTimeout, Pauses } from "../world/waiting.ts";
 import { Appender, fatalEvent, isBug, RETRY_MS_MAX, RETRY_MS_MIN } from "./appender.ts";
 import { Lineage } from "./lineage.ts";
 import {
@@ -184,13 +184,7 @@ export class SharedJournalLoop {
     this.#pauses.end();
     // First, so that another master is chosen even if the store does not answer.
     await elector.close();
-    await new Promise<void>((resolve) => {
-      const timer = world.timers.after(CLOSE_MS, resolve);
-      void this.#loop.then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await orTimeout(this.#loop, CLOSE_MS, world);
     this.#role.end();
     this.#post({ kind: "closed" });
   }

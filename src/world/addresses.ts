@@ -2,8 +2,10 @@
  * Looks up the addresses of host names, and tells whether other machines can reach them.
  * @module
  */
+
 import { lookup } from "node:dns/promises";
 import { networkInterfaces } from "node:os";
+import { orTimeout } from "./waiting.ts";
 
 const RESOLVE_WITHIN_MS = 5000;
 
@@ -14,19 +16,9 @@ export function isLoopbackAddress(address: string): boolean {
 
 /** The addresses of a name; null when it does not resolve within a few seconds. */
 export async function addressesOf(host: string): Promise<readonly string[] | null> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), RESOLVE_WITHIN_MS);
-  });
-  try {
-    const found = lookup(host, { all: true }).then(
-      (addresses) => addresses.map(({ address }) => address),
-      () => null, // any error means that the name does not resolve
-    );
-    return await Promise.race([found, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+  // Any error means that the name does not resolve.
+  const found = await orTimeout(lookup(host, { all: true }), RESOLVE_WITHIN_MS).catch(() => null);
+  return found?.map(({ address }) => address) ?? null;
 }
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Mutex, mapLimited, Semaphore } from "./concurrency.ts";
+import { Mutex, mapLimited, Semaphore, SingleFlight } from "./concurrency.ts";
 import { FakeTime } from "./time_fixture.ts";
 import { sleep } from "./waiting.ts";
 
@@ -67,4 +67,13 @@ test("a mutex runs its tasks in order, also after one has failed", async () => {
   const second = mutex.run(() => timers.nowMs);
   await Promise.all([first, timers.pass(20), mutex.idle()]);
   assert.equal(await second, 10);
+});
+
+test("callers share the pending run of their key, but no run that has ended", async () => {
+  const flights = new SingleFlight<number, string>();
+  let runCount = 0;
+  const run = (key: string) => flights.run(async () => ++runCount, key);
+  assert.deepEqual(await Promise.all(["a", "b", "a"].map(run)), [1, 2, 1]);
+  await assert.rejects(flights.run(async () => assert.fail("broken"), "a"));
+  assert.equal(await run("a"), 3);
 });

@@ -64,12 +64,32 @@ export class Mutex {
   }
 }
 
+/** Lets concurrent callers share one run of a task, or one for each key. */
+export class SingleFlight<T = void, K = never> {
+  readonly #pending = new Map<K | undefined, Promise<T>>();
+
+  /** Starts `work` unless a run is pending. */
+  run(work: () => Promise<T>, key?: K): Promise<T> {
+    const result = this.pending(key) ?? work().finally(() => this.#pending.delete(key));
+    this.#pending.set(key, result);
+    return result;
+  }
+
+  pending(key?: K): Promise<T> | null {
+    return this.#pending.get(key) ?? null;
+  }
+}
+
 export class Semaphore {
   #free: number;
   readonly #waiting = new Set<() => void>();
 
   constructor(count: number) {
     this.#free = count;
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.size;
   }
 
   /** @throws RockpoolError CANCELLED when the signal fires while `work` waits for a permit */

@@ -12,6 +12,7 @@ import { BoundedMap } from "../common/bounded_map.ts";
 import { codeOf } from "../common/errors.ts";
 import { mark } from "../common/marks.ts";
 import { Semaphore } from "./concurrency.ts";
+import { settlesWithin } from "./waiting.ts";
 
 export type Addresses = readonly LookupAddress[];
 
@@ -51,18 +52,13 @@ export class Resolver {
     return answer;
   }
 
-  #answer(host: string): Promise<Addresses> {
+  async #answer(host: string): Promise<Addresses> {
     const last = this.#known.get(host);
     const threads = last === undefined ? this.#threads.first : this.#threads.refresh;
     const fresh = threads.run(() => this.#refresh(host)).finally(() => this.#answers.delete(host));
-    if (last === undefined) return fresh;
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
-        mark("resolver.lastAddresses");
-        resolve(last);
-      }, REFRESH_WAIT_MS);
-      fresh.then(resolve, reject).finally(() => clearTimeout(timer));
-    });
+    if (last === undefined || (await settlesWithin(fresh, REFRESH_WAIT_MS))) return fresh;
+    mark("resolver.lastAddresses");
+    return last;
   }
 
   async #refresh(host: string): Promise<Addresses> {

@@ -3,6 +3,7 @@
  * its callers asked, so none gets an older answer, or less durability, than from a call of its own.
  * @module
  */
+import { yieldToEvents } from "./waiting.ts";
 
 /** Callers of one turn of the event loop share a call. One that hangs holds up no later caller. */
 export class SharedCalls<T> {
@@ -21,7 +22,7 @@ export class SharedCalls<T> {
   }
 
   async #callSoon(key: string): Promise<T> {
-    await new Promise((resolve) => setImmediate(resolve));
+    await yieldToEvents();
     const callerCount = this.#due.get(key)?.callerCount ?? 0;
     this.#due.delete(key);
     return await this.#call(key, callerCount);

@@ -2,7 +2,9 @@
  * Splits long work into short turns, so that other work on the event loop goes on in between.
  * @module
  */
+
 import type { Clock, Timers, World } from "./ports.ts";
+import { yieldToEvents } from "./waiting.ts";
 
 /** Length of a turn of background work. */
 const TURN_MS = 2;
@@ -29,10 +31,8 @@ export class Turns {
   /** If the turn is over, lets all other work run first. */
   readonly pause = async (): Promise<void> => {
     if (!this.isOver()) return;
-    await new Promise<void>((resolve) => {
-      this.#timers.soon(resolve);
-    });
-    this.#endMs = this.#clock.monotonicMs() + TURN_MS;
+    await yieldToEvents(this.#timers);
+    this.begin();
   };
 
   /** Starts a new turn. Call it after an `await`, during which others had their turn. */

@@ -121,3 +121,11 @@ test("retries end with a result, with an error that is final, or after the last 
   assert.equal(await run("a", "final"), "final at 10");
   assert.equal(await run("a", "b", "c", "d"), "c at 30");
 });
+
+test("a sleep of a year does not end at once", async () => {
+  const caller = new AbortController();
+  const year = sleep(365 * 24 * 3_600_000, { signal: caller.signal });
+  await sleep(1); // Node fires timers that are too long after one millisecond, in order
+  caller.abort();
+  await assert.rejects(year, { status: "CANCELLED" });
+});

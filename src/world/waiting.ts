@@ -126,6 +126,14 @@ export async function sleep(timeMs: number, options?: WaitOptions): Promise<void
   await orTimeout(new Promise(() => {}), timeMs, options);
 }
 
+/** A sleep that any of the signals ends early, without an error. */
+export async function sleepUnlessAborted(timeMs: number, ...signals: Signal[]): Promise<void> {
+  const { promise, resolve } = deferred();
+  const listeners = signals.map((signal) => onAbort(signal, resolve));
+  await orTimeout(promise, timeMs);
+  for (const listener of listeners) listener[Symbol.dispose]();
+}
+
 /** Lets the events that have arrived so far run first. */
 export function yieldToEvents(timers = nodeTimers): Promise<void> {
   return new Promise((resolve) => timers.soon(resolve));
@@ -172,6 +180,20 @@ export async function retry<T>(
       if (attempt >= options.attemptsMax || !(await options.retryIf(error))) throw error;
       if (options.delayMs !== undefined) await sleep(options.delayMs(attempt), options);
     }
+}
+
+/** A condition variable. */
+export class Condition {
+  readonly #waiting: (() => void)[] = [];
+
+  /** Checks `holds` now and after each `notify`, until it is true or throws. */
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+
+  notify(): void {
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
 }
 
 /** An event to wait for. It may already have happened. */

@@ -24,7 +24,7 @@ import { jittered } from "../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import type { World } from "../world/ports.ts";
-import { Latch, Pauses } from "../world/waiting.ts";
+import { Latch, Pauses, within } from "../world/waiting.ts";
 import { parseConnectString } from "./connect_string.ts";
 import { createCandidate, type JournalMark } from "./journal_mark.ts";
 import {
@@ -145,25 +145,20 @@ export class LeaderElection {
     const standing = new Promise<void>((resolve, reject) => {
       this.#onStanding = (error) => (error === null ? resolve() : reject(error));
     });
-    const timer = this.#world.timers.after(connectionTimeoutMs, () =>
-      this.#onStanding(
-        // Nodes of dead masters may go within that time.
-        this.#refusal ??
-          new RockpoolError(
-            "UNAVAILABLE",
-            `ZooKeeper (${connect}) does not answer within ${connectionTimeoutMs} ms: ${this.#why}`,
-            "Start ZooKeeper before the masters, and check alluxio.zookeeper.address",
-          ),
-      ),
-    );
+    // Nodes of dead masters may go within the timeout.
+    const late = () =>
+      this.#refusal ??
+      new RockpoolError(
+        "UNAVAILABLE",
+        `ZooKeeper (${connect}) does not answer within ${connectionTimeoutMs} ms: ${this.#why}`,
+        "Start ZooKeeper before the masters, and check alluxio.zookeeper.address",
+      );
     this.#run = this.#stay();
     try {
-      await standing;
+      await within(standing, connectionTimeoutMs, late, this.#world);
     } catch (error) {
       await this.close();
       throw error;
-    } finally {
-      timer.cancel();
     }
   }
 

@@ -6,7 +6,7 @@
 import { jittered } from "../common/backoff.ts";
 import { RockpoolError } from "../common/errors.ts";
 import type { World } from "../world/ports.ts";
-import { Latch, Pauses } from "../world/waiting.ts";
+import { Latch, Pauses, sleep } from "../world/waiting.ts";
 import { type MasterPaths, type MastersFound, readMasters } from "./masters.ts";
 import { isZooKeeperError } from "./protocol.ts";
 import { ZooKeeper } from "./zookeeper.ts";
@@ -47,7 +47,7 @@ export async function inquireMasters(options: InquiryOptions): Promise<MastersFo
           `No master stands in ZooKeeper (${connect}) below ${electionPath}`,
           "Start the masters with the same alluxio.zookeeper.address and alluxio.zookeeper.election.path",
         );
-      await new Promise<void>((resolve) => world.timers.after(TRY_PAUSE_MS, resolve));
+      await sleep(TRY_PAUSE_MS, world);
     }
   } catch (error) {
     if (!isZooKeeperError(error, "CONNECTIONLOSS", "SESSIONEXPIRED")) throw error;

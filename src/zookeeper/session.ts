@@ -17,8 +17,10 @@
  * - `expired`, `authFailed` and `closed` are final: open another session.
  * @module
  */
+
 import { invariant } from "../common/invariant.ts";
 import type { Timer, World } from "../world/ports.ts";
+import { settlesWithin } from "../world/waiting.ts";
 import type { Server } from "./connect_string.ts";
 import { Connection } from "./connection.ts";
 import { JuteReader, JuteWriter } from "./jute.ts";
@@ -173,11 +175,8 @@ export class Session {
    */
   async close(): Promise<void> {
     if (this.#connection?.isOpen === true && !this.#isOver()) {
-      const ended = this.request(OP.closeSession, "close", () => {}).catch(() => {});
-      await Promise.race([
-        ended,
-        new Promise<void>((resolve) => this.#world.timers.after(CLOSE_WITHIN_MS, resolve)),
-      ]);
+      const ended = this.request(OP.closeSession, "close", () => {});
+      await settlesWithin(ended, CLOSE_WITHIN_MS, this.#world);
     }
     this.#end("closed", "closed by its user");
   }

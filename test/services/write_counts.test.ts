@@ -2,6 +2,7 @@
  * What changes cost a bucket of MinIO: requests, and the round trips that their callers await.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
@@ -10,8 +11,8 @@ import { readdir } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import { forEachOf } from "../../src/ufs/attempts.ts";
 import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { forEachLimited } from "../../src/world/concurrency.ts";
 import { useMount } from "../process/mounted_cluster.ts";
 import { reasonNotToMount } from "../process/this_host.ts";
 import { BUCKET, bucketOptions, bucketSettings } from "./cold_data.ts";
@@ -71,7 +72,9 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
         );
         await bucket.put(keyOf("seed"), SMALL);
         if (name !== "negative")
-          await forEachOf([...Array(500).keys()], 8, (n) => bucket.put(keyOf(`big/${n}`), SMALL));
+          await forEachLimited([...Array(500).keys()], 8, (n) =>
+            bucket.put(keyOf(`big/${n}`), SMALL),
+          );
         const settings = Object.entries(bucketSettings(await proxy.start())).slice(1);
         await files.mount(`/${name}`, `s3://${BUCKET}/${name}`, { properties: new Map(settings) });
         await files.setPathDefaults(

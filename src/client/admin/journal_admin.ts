@@ -6,8 +6,7 @@
  * leader.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { ignoring, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { HostPort } from "../../conf/key_spec.ts";
 import { JournalMasterClientService } from "../../proto/gen/journal_master.ts";
 import { MetaMasterClientService } from "../../proto/gen/meta_master.ts";
@@ -18,6 +17,7 @@ import {
 } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
 import { MasterChannel } from "../../rpc/master_channel.ts";
+import { retry, sleep } from "../../world/waiting.ts";
 
 const LOOK_MS = 1500;
 /** As Alluxio's command. */
@@ -189,20 +189,17 @@ export class JournalAdminClient {
   async addMember(address: string, timeoutMs: number): Promise<void> {
     netAddressOf(address);
     const deadlineMs = performance.now() + timeoutMs;
-    for (;;)
-      try {
-        const leftMs = Math.max(1, Math.round(deadlineMs - performance.now()));
-        const request = { address, timeoutMs: leftMs };
-        await this.#leader.unary(JournalAdmin.methods.AddQuorumServer, request);
-        return;
-      } catch (error) {
-        // A master joins by itself, so it may already be a member, at the first request or at a
-        // retry.
-        if (isRockpoolError(error, "ALREADY_EXISTS")) return;
-        const mayCome = isRockpoolError(error, "UNAVAILABLE") && performance.now() < deadlineMs;
-        if (!mayCome) throw error;
-        await sleep(ASK_WHY_EVERY_MS);
-      }
+    const retryIf = (error: unknown) =>
+      isRockpoolError(error, "UNAVAILABLE") && performance.now() < deadlineMs;
+    const adding = retry(
+      { attemptsMax: Infinity, retryIf, delayMs: () => ASK_WHY_EVERY_MS },
+      () => {
+        const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()));
+        return this.#leader.unary(JournalAdmin.methods.AddQuorumServer, { address, timeoutMs });
+      },
+    );
+    // A master joins by itself, so it may be a member already.
+    await adding.catch(ignoring("ALREADY_EXISTS"));
   }
 
   async resetPriorities(): Promise<void> {

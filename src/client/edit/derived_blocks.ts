@@ -2,11 +2,13 @@
  * Has workers write the new blocks of an edit.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import { BlockEdits, type PlannedBlock } from "../../proto/gen/edits.ts";
-import { type ClientContext, throwIfAborted, within } from "../context.ts";
+import { throwIfAborted, within } from "../../world/waiting.ts";
+import type { ClientContext } from "../context.ts";
 import { blockLocationsOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";

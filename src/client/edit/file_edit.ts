@@ -5,14 +5,16 @@
  * after a failure before the commit, or when the masters have rejected that, and never otherwise.
  * @module
  */
+
 import { backoffMs } from "../../common/backoff.ts";
 import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { orNull } from "../../common/or_null.ts";
 import { EDIT_LEASE_MS } from "../../common/revisions.ts";
 import { type BeginEditResponse, FileEdits } from "../../proto/gen/edits.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Defaults } from "../built_in.ts";
-import { type ClientContext, pause, signalOf } from "../context.ts";
+import { type ClientContext, signalOf } from "../context.ts";
 import { fileStatusOf } from "../decode.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
 import type { CallOptions } from "../options.ts";
@@ -150,7 +152,7 @@ export class FileEdit {
     this.#failingSinceMs ??= performance.now();
     const leftMs = this.#failingSinceMs + retryMsOf(this.#context, error) - performance.now();
     if (leftMs <= 0) throw error;
-    await pause(backoffMs(++this.#failures, RETRY), this.#signal);
+    await sleep(backoffMs(++this.#failures, RETRY), { signal: this.#signal });
   }
 }
 
@@ -198,7 +200,7 @@ export async function amend(edit: Derivation, written: WrittenBlocks): Promise<n
       failingSinceMs ??= performance.now();
       const retryMs = isRockpoolError(error) ? retryMsOf(context, error) : 0;
       if (performance.now() - failingSinceMs >= retryMs) throw error;
-      await pause(backoffMs(attempt, RETRY), signal);
+      await sleep(backoffMs(attempt, RETRY), { signal });
     }
   }
 }
@@ -222,7 +224,7 @@ export async function editAtPath(
     const file = await find();
     const edited = file.isCompleted ? await orNull(edit(file)) : null;
     if (edited !== null) return edited;
-    await pause(backoffMs(attempt, RETRY), signalOf(options));
+    await sleep(backoffMs(attempt, RETRY), { signal: signalOf(options) });
   }
   return edit(await find());
 }

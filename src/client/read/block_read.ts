@@ -11,6 +11,7 @@
  * asked, once, and the under store is spared. The first to deliver goes on.
  * @module
  */
+
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
@@ -24,7 +25,8 @@ import { Routing } from "../../proto/gen/rockpool_internal.ts";
 import { BlockChunks } from "../../rpc/block_chunks.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
 import { CHECK_MS } from "../../rpc/worker_liveness.ts";
-import { type ClientContext, pause, throwIfAborted } from "../context.ts";
+import { sleep, throwIfAborted } from "../../world/waiting.ts";
+import type { ClientContext } from "../context.ts";
 import type { BlockLocation, FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import {
@@ -353,7 +355,7 @@ export class BlockReader {
     const mayBeHidden = this.#isLost && !this.#isRefreshed;
     if (leftMs < 0 && !mayBeHidden) throw await this.#explained(this.#unreadable());
     if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
-    await pause(pauseMs, this.#signal);
+    await sleep(pauseMs, { signal: this.#signal });
   }
 
   /** Whether to read past the worker: on its host, if the range is worth the extra request. */

@@ -7,9 +7,10 @@
  * whole, each by a connection of its own.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { throwIfAborted } from "../context.ts";
+import { throwIfAborted } from "../../world/waiting.ts";
 import type { Signal } from "../ports.ts";
 import type { BlockReader } from "./block_read.ts";
 import type { Chunks } from "./buffered_chunks.ts";

@@ -10,11 +10,12 @@ import { ignoring } from "../../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { BlockPrefetch, type PrefetchedBlockInit } from "../../proto/gen/rockpool_internal.ts";
 import { Semaphore } from "../../world/concurrency.ts";
+import { abortable } from "../../world/waiting.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { ufsOptions } from "./block_read.ts";
-import { BLOCK_MS_MIN, type LoadOutcome, orAborted } from "./load_file.ts";
+import { BLOCK_MS_MIN, type LoadOutcome } from "./load_file.ts";
 import { byOwner } from "./prefetch.ts";
 
 const SINGLE_LOADS_MAX = 16;
@@ -104,6 +105,6 @@ export class BatchLoader {
         .catch(ignoring());
       return answer?.loadedIds ?? [];
     });
-    return new Set((await orAborted(Promise.all(calls), signal)).flat());
+    return new Set((await abortable(Promise.all(calls), signal)).flat());
   }
 }

@@ -6,10 +6,13 @@
  * that readers find it there.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { type ClientContext, cancelled, throwIfAborted } from "../context.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
+import { abortable, throwIfAborted } from "../../world/waiting.ts";
+import type { ClientContext } from "../context.ts";
 import type { FileBlock, FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { connectHost, isLocal, readSources, type WorkerView } from "../workers/block_policy.ts";
@@ -57,16 +60,9 @@ export async function loadFile(
     ({ locations }) => !locations.some(({ address }) => !isLocalWanted || isLocal(address, here)),
   );
   if (missing.length === 0) return "cached";
-  const work = async () => {
-    for (let block = missing.shift(); block !== undefined; block = missing.shift())
-      await loadBlock(context, file, block, workers, signal).catch((error: unknown) => {
-        missing.length = 0; // stop the others: the file cannot be loaded completely
-        throw error;
-      });
-  };
-  const hands = Math.min(BLOCKS_AT_ONCE, missing.length);
-  const done = await Promise.allSettled(Array.from({ length: hands }, work));
-  for (const one of done) if (one.status === "rejected") throw one.reason;
+  await forEachLimited(missing, BLOCKS_AT_ONCE, (block) =>
+    loadBlock(context, file, block, workers, signal),
+  );
   return "loaded";
 }
 
@@ -106,7 +102,7 @@ async function loadBlock(
       };
       const limitMs = BLOCK_MS_MIN + lengthBytes / BYTES_PER_MS_MIN;
       const { Cache } = BlockWorker.methods;
-      await orAborted(context.workerPort.unary(address, Cache, request, limitMs), signal);
+      await abortable(context.workerPort.unary(address, Cache, request, limitMs), signal);
       return;
     } catch (error) {
       throwIfAborted(signal);
@@ -119,19 +115,4 @@ async function loadBlock(
 
 function sourceAt(address: WorkerNetAddress) {
   return { sourceHost: connectHost(address), sourcePort: address.dataPort };
-}
-
-/** Settles like `work`, or with CANCELLED when the signal fires. The worker goes on. */
-export async function orAborted<T>(work: Promise<T>, signal: Signal): Promise<T> {
-  if (signal === null) return work;
-  let giveUp = () => {};
-  const aborted = new Promise<never>((_, reject) => {
-    giveUp = () => reject(cancelled(signal));
-    signal.addEventListener("abort", giveUp, { once: true });
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener("abort", giveUp);
-  }
 }

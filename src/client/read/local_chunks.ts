@@ -9,8 +9,8 @@ import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { BlockRequest, ChunkStream } from "../../rpc/block_chunks.ts";
+import { within } from "../../world/waiting.ts";
 import type { ClientContext } from "../context.ts";
-import { within } from "../context.ts";
 
 export class LocalChunks implements ChunkStream {
   readonly #aborter = new AbortController();

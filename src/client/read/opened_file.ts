@@ -2,13 +2,15 @@
  * A file open for reading: as a stream, or at positions.
  * @module
  */
+
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { type Payload, releaseAll } from "../../data_plane/payload.ts";
 import { copyBytes, copyOf } from "../../kernels/copy_bytes.ts";
+import { throwIfAborted } from "../../world/waiting.ts";
 import { checkedRange } from "../checked_options.ts";
-import { type ClientContext, throwIfAborted } from "../context.ts";
+import type { ClientContext } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { BlockReader } from "./block_read.ts";

@@ -2,6 +2,7 @@
  * A session that is opened on demand, and again after it has expired.
  * @module
  */
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { Session } from "./session.ts";
 
 export class CurrentSession {
@@ -9,7 +10,7 @@ export class CurrentSession {
   last: Session | null = null;
   readonly #open: () => Promise<Session>;
   readonly #onOpened: () => void;
-  #opening: Promise<Session> | null = null;
+  readonly #opening = new SingleFlight<Session>();
 
   constructor(open: () => Promise<Session>, onOpened = () => {}) {
     this.#open = open;
@@ -18,10 +19,7 @@ export class CurrentSession {
 
   get(): Session | Promise<Session> {
     if (this.last?.hasEnded === false) return this.last;
-    this.#opening ??= this.#replace().finally(() => {
-      this.#opening = null;
-    });
-    return this.#opening;
+    return this.#opening.run(() => this.#replace());
   }
 
   async #replace(): Promise<Session> {

@@ -11,7 +11,7 @@ import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { pagesAbove } from "../../common/recalled_paths.ts";
 import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
-import { pause, quiet } from "../context.ts";
+import { settlesWithin, sleepUnlessAborted } from "../../world/waiting.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort } from "../ports.ts";
 import type { Announcement } from "./guard.ts";
@@ -139,7 +139,7 @@ export class Session {
   async #keepAlive(): Promise<void> {
     while (!this.hasEnded) {
       await this.#beat("report").catch(() => undefined);
-      await pause(HEARTBEAT_MS, this.#ended.signal).catch(() => undefined);
+      await sleepUnlessAborted(HEARTBEAT_MS, this.#ended.signal);
     }
   }
 
@@ -212,6 +212,6 @@ export class Session {
   async close(): Promise<void> {
     if (this.hasEnded) return;
     this.#ended.abort();
-    await quiet(this.#port.unary(CloseSession, { sessionId: this.id }, null), CLOSE_MS);
+    await settlesWithin(this.#port.unary(CloseSession, { sessionId: this.id }, null), CLOSE_MS);
   }
 }

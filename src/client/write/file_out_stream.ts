@@ -13,8 +13,9 @@ import { finished } from "node:stream/promises";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { needsLeases, notTheWrittenFile } from "../../common/written_file_error.ts";
+import { settlesWithin, within } from "../../world/waiting.ts";
 import { checked } from "../checked_options.ts";
-import { type ClientContext, quiet, within } from "../context.ts";
+import type { ClientContext } from "../context.ts";
 import { type Patch, patchChange } from "../edit/change.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication } from "../master_options.ts";
@@ -262,10 +263,10 @@ export class FileOutStream extends Writable {
   async #settle(): Promise<void> {
     if (this.#fate === "complete" || this.#isDetached) return;
     const { settleMs } = this.#context.patience;
-    if (this.#isCompleting) await quiet(this.#current, settleMs);
+    if (this.#isCompleting) await settlesWithin(this.#current, settleMs);
     if (this.#hasCompleted()) return;
     this.#writer.cancel();
-    await quiet(this.#current, QUIET_MS);
+    await settlesWithin(this.#current, QUIET_MS);
     if (this.#hasCompleted()) return;
     this.#fate = "unknown";
     const removal = this.#removeIncomplete();

@@ -24,7 +24,8 @@ import {
 } from "../../proto/gen/block_worker.ts";
 import type { BidiCall } from "../../rpc/channel.ts";
 import { type WriteMessageInit, writeBlockShape } from "../../rpc/write_messages.ts";
-import { type ClientContext, pause, throwIfAborted, within } from "../context.ts";
+import { sleep, throwIfAborted, within } from "../../world/waiting.ts";
+import type { ClientContext } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";
@@ -430,7 +431,7 @@ export class PlacedWrite {
       // after a pause.
       this.#failed.clear();
       this.#context.workers.invalidate();
-      await pause(SEARCH_PAUSE_MS, signal);
+      await sleep(SEARCH_PAUSE_MS, { signal });
     }
   }
 

@@ -5,11 +5,13 @@
  * complete a file whatever has become of its blocks, and it may then replace a whole one.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { orNull } from "../../common/or_null.ts";
 import { HeldBlocks } from "../../proto/gen/rockpool_internal.ts";
-import { type ClientContext, pause } from "../context.ts";
+import { sleep } from "../../world/waiting.ts";
+import type { ClientContext } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey } from "../workers/block_policy.ts";
 
@@ -85,7 +87,7 @@ export class WrittenBlocks {
       if (failure === null || performance.now() >= untilMs)
         throw notWhole(path, holder.address, failure);
       onRetry?.(failure, Date.now() + untilMs - performance.now());
-      await pause(AGAIN_MS, signal);
+      await sleep(AGAIN_MS, { signal });
       hasWaited = true;
     }
     return hasWaited;

@@ -6,9 +6,8 @@
  * @module
  */
 
-import { setTimeout as delay } from "node:timers/promises";
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError } from "../../common/errors.ts";
+import { ignoring } from "../../common/errors.ts";
 import type { WorkerId } from "../../common/ids.ts";
 import type { DegradedWorker } from "../../common/worker_faults.ts";
 import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
@@ -23,7 +22,10 @@ import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_rep
 import type { Backlog, HealthReport, StoreHealth } from "../../telemetry/health_report.ts";
 import type { MasterStatus } from "../../web/api_types.ts";
 import { clusterMs } from "../../world/cluster_time.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
+import { backgroundTimers } from "../../world/node_world.ts";
 import type { Timer, World } from "../../world/ports.ts";
+import { orTimeout, sleep } from "../../world/waiting.ts";
 import type { MasterParts } from "./parts.ts";
 import { MasterUsage, readOr } from "./usage.ts";
 
@@ -47,7 +49,7 @@ export class MasterHealth {
   /** When each store may be probed again; never while its probe runs. */
   readonly #probeDueMs = new BoundedMap<string, number>(PROBES_MAX);
   #backlog = new BacklogCount();
-  #counting: Promise<void> | null = null;
+  readonly #counting = new SingleFlight();
   #clientBytes = 0;
   /** Null unless started. */
   #timer: Timer | null = null;
@@ -138,7 +140,7 @@ export class MasterHealth {
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */
   async refresh(waitMs: number): Promise<void> {
     const work = [this.#countBacklog(), ...this.mounts().map((mount) => this.#probe(mount))];
-    await Promise.race([Promise.all(work), delay(waitMs, undefined, { ref: false })]);
+    await orTimeout(Promise.all(work), waitMs, { timers: backgroundTimers });
     this.#noteOwnRequests();
   }
 
@@ -208,18 +210,12 @@ export class MasterHealth {
   }
 
   #countBacklog(): Promise<void> {
-    const pause = () => delay(COUNT_PAUSE_MS).then(() => this.#timer !== null);
+    const pause = () => sleep(COUNT_PAUSE_MS).then(() => this.#timer !== null);
     const { state, namespace } = this.#parts;
-    this.#counting ??= countBacklog(state.view, pause, (id) => namespace.staging.isDeferred(id))
-      .then((count) => {
-        this.#backlog = count;
-      })
-      .catch((error: unknown) => {
-        if (!isRockpoolError(error)) throw error; // else the rows are being replaced
-      })
-      .finally(() => {
-        this.#counting = null;
-      });
-    return this.#counting;
+    return this.#counting.run(async () => {
+      const counted = countBacklog(state.view, pause, (id) => namespace.staging.isDeferred(id));
+      // The count fails while the rows are being replaced.
+      this.#backlog = (await counted.catch(ignoring())) ?? this.#backlog;
+    });
   }
 }

@@ -2,11 +2,11 @@
  * Receives S3 event notifications on a master: from SQS queues while it leads, and by a webhook.
  * @module
  */
+
 import { createHash, timingSafeEqual } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isRockpoolError, messageOf, RockpoolError, remedyOf } from "../../common/errors.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
-import { pause } from "../../rpc/pause.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import type { SqsMessage, SqsQueue } from "../../ufs/s3/sqs_queue.ts";
 import {
@@ -16,6 +16,7 @@ import {
   type WebReply,
   type WebRequest,
 } from "../../web/server.ts";
+import { sleepUnlessAborted } from "../../world/waiting.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { watchedToken } from "../edge_secret.ts";
 import type { EventSync } from "./event_sync.ts";
@@ -115,10 +116,10 @@ export class StoreEvents {
     while (!signal.aborted)
       try {
         if (isLeader()) await this.#consumeBatch(queue, signal);
-        else await pause(STANDBY_PAUSE_MS, undefined, signal);
+        else await sleepUnlessAborted(STANDBY_PAUSE_MS, signal);
       } catch (error) {
         this.#noteFailure(error);
-        await pause(RETRY_MS, undefined, signal);
+        await sleepUnlessAborted(RETRY_MS, signal);
       }
   }
 

@@ -14,7 +14,6 @@
  * @module
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { CreateFileOptions, EditOptions, FileSystem } from "../../client/file_system.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
@@ -23,6 +22,7 @@ import { hasReason, ignoring, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
 import { instantOf, type NewAttributes, type PosixAttributes } from "../../common/posix.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Session } from "../../client/session/session.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { type FileLock, type LockRange, TO_END, withLock } from "../../common/file_lock.ts";
 import type { MapView } from "../../common/transient_map.ts";
 import { Semaphore } from "../../world/concurrency.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Cluster, LockHolder } from "../cluster.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { type LockRow, type Recorder, type SavedTable, sourceOf } from "../recovery/rows.ts";

@@ -6,7 +6,6 @@
  * @module
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -16,6 +15,7 @@ import type { Instant, NewAttributes, PosixAttributes } from "../../common/posix
 import { Payload } from "../../data_plane/payload.ts";
 import { copyOf } from "../../kernels/copy_bytes.ts";
 import { Semaphore } from "../../world/concurrency.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
 import { answering, FuseError, fuseErrorOf } from "../kernel/errno.ts";

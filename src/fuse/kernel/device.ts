@@ -13,6 +13,7 @@ import { TransientMap } from "../../common/transient_map.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { Task } from "../../data_plane/thread_protocol.ts";
+import { deferred } from "../../world/waiting.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
@@ -89,7 +90,7 @@ export type KernelCache = {
 export class FuseDevice implements KernelCache {
   readonly #descriptor: number;
   readonly #handler: RequestHandler;
-  readonly #ended: PromiseWithEnd = promiseWithEnd();
+  readonly #ended = deferred();
   #reads: Socket | null = null;
   readonly #recorder: Recorder;
   #recordedUnique = 0;
@@ -254,20 +255,4 @@ export class FuseDevice implements KernelCache {
   #write(message: Uint8Array): boolean {
     return writeAnswer(this.#descriptor, message, []);
   }
-}
-
-type PromiseWithEnd = {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: Error) => void;
-};
-
-function promiseWithEnd(): PromiseWithEnd {
-  let resolve: () => void = () => {};
-  let reject: (error: Error) => void = () => {};
-  const promise = new Promise<void>((resolveIt, rejectIt) => {
-    resolve = resolveIt;
-    reject = rejectIt;
-  });
-  return { promise, resolve, reject };
 }

@@ -7,9 +7,11 @@
  * damaged one is kept for examination.
  * @module
  */
+
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { MemberId } from "../../common/ids.ts";
 import type { Position, Snapshot } from "../../raft/messages.ts";
+import { Mutex } from "../../world/concurrency.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { CheckpointEvent } from "../api/journal_protocol.ts";
 import { hex64 } from "../api/member_ids.ts";
@@ -71,7 +73,7 @@ export class CheckpointStore {
   readonly #options: CheckpointStoreOptions;
   /** Sorted by index. */
   #known: Checkpoint[] = [];
-  #fetching: Promise<unknown> = Promise.resolve();
+  readonly #incoming = new Mutex();
 
   constructor(options: CheckpointStoreOptions) {
     this.#options = options;
@@ -278,9 +280,7 @@ export class CheckpointStore {
     isWanted: () => boolean,
   ): Promise<Checkpoint> {
     // A fetch of an ended session may still be writing to the same file.
-    const fetched = this.#fetching.then(() => this.#fetch(transport, from, snapshot, isWanted));
-    this.#fetching = fetched.catch(() => {}); // the caller gets the error
-    return fetched;
+    return this.#incoming.run(() => this.#fetch(transport, from, snapshot, isWanted));
   }
 
   async #fetch(
@@ -395,10 +395,8 @@ export class CheckpointStore {
   }
 
   /** Removes partly fetched checkpoints, after a running fetch has ended. */
-  async dropIncoming(): Promise<void> {
-    const dropped = this.#fetching.then(() => this.#removeOtherIncoming(""));
-    this.#fetching = dropped.catch(() => {}); // the caller gets the error
-    await dropped;
+  dropIncoming(): Promise<void> {
+    return this.#incoming.run(() => this.#removeOtherIncoming(""));
   }
 }
 

@@ -12,12 +12,14 @@
  *   installed.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { LogIndex } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { decodeMembership } from "../../raft/membership.ts";
 import type { Membership, Snapshot, StatePosition } from "../../raft/messages.ts";
 import type { World } from "../../world/ports.ts";
+import { sleep } from "../../world/waiting.ts";
 import {
   type CheckpointEvent,
   type Failed,
@@ -325,9 +327,7 @@ export class StateKeeper {
       const isTriedAgain = "isNoSpace" in outcome && outcome.isNoSpace;
       if (isTriedAgain) {
         onEvent({ kind: "checkpointFailed", message: error.message, remedy: error.remedy });
-        await new Promise<void>((resolve) => {
-          world.timers.after(INSTALL_RETRY_MS, resolve);
-        });
+        await sleep(INSTALL_RETRY_MS, world);
       }
       if (!isTriedAgain || this.#isClosed) {
         onRestart(position);

@@ -9,8 +9,10 @@
  * they make one batch.
  * @module
  */
+
 import { fdatasyncSync } from "node:fs";
 import type { World } from "../../world/ports.ts";
+import { yieldToEvents } from "../../world/waiting.ts";
 import { type DurableWriter, SyncError, type WritePart, writeFullySync } from "./file_system.ts";
 
 /**
@@ -52,7 +54,7 @@ export class DiskWriter implements DurableWriter {
 
   async #writeHere(descriptor: number, parts: readonly WritePart[]): Promise<void> {
     const { timers, clock } = this.#world;
-    await new Promise<void>((resolve) => timers.soon(resolve));
+    await yieldToEvents(timers);
     const beganMs = clock.monotonicMs();
     for (const { bytes, positionBytes } of parts) writeFullySync(descriptor, bytes, positionBytes);
     try {

@@ -23,12 +23,14 @@
  * newest segment is noticed.
  * @module
  */
+
 import { join } from "node:path";
 import { DecodeError } from "../../common/bytes.ts";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import type { MemberId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { HardState, Position } from "../../raft/messages.ts";
+import { Mutex } from "../../world/concurrency.ts";
 import { type JournalFile, type JournalFileSystem, writeFully } from "./file_system.ts";
 import {
   type Crc32c,
@@ -233,7 +235,7 @@ export class MarkFile {
   readonly #file: JournalFile;
   readonly #crc32c: Crc32c;
   #mark: WalMark;
-  #last: Promise<void> = Promise.resolve();
+  readonly #updates = new Mutex();
 
   constructor(file: JournalFile, mark: WalMark, crc32c: Crc32c) {
     this.#file = file;
@@ -251,20 +253,17 @@ export class MarkFile {
    * one, so the file must be opened anew.
    */
   update(change: (mark: WalMark) => Partial<WalMark>): Promise<void> {
-    const done = this.#last.then(async () => {
+    return this.#updates.run(async () => {
       const mark = this.#mark;
       const next = { ...mark, ...change(mark), generation: mark.generation + 1 };
       await writeCopies(this.#file, next, this.#crc32c);
       this.#mark = next;
     });
-    // The caller gets the error. Later changes fail by themselves.
-    this.#last = done.catch(() => {});
-    return done;
   }
 
   /** Closes the file after all changes. */
   async close(): Promise<void> {
-    await this.#last;
+    await this.#updates.idle();
     this.#file.close();
   }
 }

@@ -8,10 +8,12 @@
  * checkpoint, or else from the state at the next start. That of the founders may be outdated.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { LogIndex } from "../../common/ids.ts";
 import { encodeMembership, NOBODY } from "../../raft/membership.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
+import { deferred } from "../../world/waiting.ts";
 import { indexOfName, readManifest } from "../checkpoints/checkpoint_file.ts";
 import { type JournalFile, type JournalFileSystem, writeFully } from "../log/file_system.ts";
 import type { Crc32c } from "../log/record.ts";
@@ -76,10 +78,7 @@ async function repairLocked(options: RepairOptions): Promise<RepairResult> {
       `If all that comes after it may be lost, say so with \`--accept-loss-after ${lastIndex}\``,
     );
   const keptFiles = await keepDamaged(fileSystem, folder, recovered);
-  let fail = (_failure: WalFailure) => {};
-  const failed = new Promise<WalFailure>((resolve) => {
-    fail = resolve;
-  });
+  const { promise: failed, resolve: onFailure } = deferred<WalFailure>();
   const wal = await openWal({
     ...accepting,
     timers: options.timers,
@@ -87,7 +86,7 @@ async function repairLocked(options: RepairOptions): Promise<RepairResult> {
     onEvent: (event: WalEvent) => {
       if (event.kind === "damagedSetAside") keptFiles.push(event.movedTo);
     },
-    onFailure: (failure) => fail(failure),
+    onFailure,
   });
   // This batch begins the next segment, which says where the log ended. So the damage is not found
   // again.

@@ -11,6 +11,7 @@ import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import type { Timers, World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
+import { within } from "../../world/waiting.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { restoreRefusal } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
@@ -37,25 +38,14 @@ export type BackuperParts = {
 
 export type BackupResult = BackupTrailer & { readonly position: StatePosition };
 
-function impatient(sink: BackupSink, timers: Timers): BackupSink {
-  return {
-    write: (bytes) =>
-      new Promise((resolve, reject) => {
-        const timer = timers.after(WRITE_TIMEOUT_MS, () =>
-          reject(
-            new RockpoolError(
-              "DEADLINE_EXCEEDED",
-              `The destination of the backup has accepted no data for ${WRITE_TIMEOUT_MS / 1000} s`,
-              "Check the store that it is written to",
-            ),
-          ),
-        );
-        sink
-          .write(bytes)
-          .then(resolve, reject)
-          .finally(() => timer.cancel());
-      }),
-  };
+function withWriteTimeout(sink: BackupSink, timers: Timers): BackupSink {
+  const late = () =>
+    new RockpoolError(
+      "DEADLINE_EXCEEDED",
+      `The destination of the backup has accepted no data for ${WRITE_TIMEOUT_MS / 1000} s`,
+      "Check the store that it is written to",
+    );
+  return { write: (bytes) => within(sink.write(bytes), WRITE_TIMEOUT_MS, late, { timers }) };
 }
 
 export class Backuper {
@@ -85,7 +75,7 @@ export class Backuper {
     const turns = new Turns(world);
     try {
       await snapshot.check(turns.pause);
-      const writer = new BackupWriter(impatient(sink, world.timers));
+      const writer = new BackupWriter(withWriteTimeout(sink, world.timers));
       const { index, term } = position;
       const madeAtMs = world.clock.wallMs();
       const schemaVersion = STORE_SCHEMA_VERSION;
@@ -122,7 +112,7 @@ export class Backuper {
     return exportToAlluxio({
       ...{
         store: state.store,
-        sink: impatient(sink, world.timers),
+        sink: withWriteTimeout(sink, world.timers),
         ...stores,
         world,
         onProgress,

@@ -10,6 +10,7 @@
 
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { ROOT_PATH } from "../../common/path.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
 import type { MountRow } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";
@@ -42,8 +43,8 @@ export type LeaderDutiesParts = LeaderParts & {
 
 export class LeaderDuties {
   readonly #parts: LeaderDutiesParts;
-  #initialization: Promise<void> | null = null;
-  #rootUpdate: Promise<unknown> | null = null;
+  readonly #initialization = new SingleFlight();
+  readonly #rootUpdate = new SingleFlight();
   #isLeading = false;
 
   constructor(parts: LeaderDutiesParts) {
@@ -131,13 +132,10 @@ export class LeaderDuties {
     const { proposer, onEvent } = this.#parts;
     const { isReadOnly, isShared, properties } = this.#root();
     const change = { path: ROOT_PATH, isReadOnly: !isReadOnly, isShared, properties };
-    this.#rootUpdate ??= proposer
-      .propose(SYSTEM, { kind: "updateMount", ...change })
-      .then(() => onEvent({ kind: "mountUpdated", path: ROOT_PATH }))
-      .finally(() => {
-        this.#rootUpdate = null;
-      });
-    return this.#rootUpdate;
+    return this.#rootUpdate.run(async () => {
+      await proposer.propose(SYSTEM, { kind: "updateMount", ...change });
+      onEvent({ kind: "mountUpdated", path: ROOT_PATH });
+    });
   }
 
   #checkRootUfs(): void {
@@ -150,10 +148,7 @@ export class LeaderDuties {
 
   /** Proposes the first entries of a new cluster; concurrent calls share one attempt. */
   #initialize(): Promise<void> {
-    this.#initialization ??= this.#proposeInitialization().finally(() => {
-      this.#initialization = null;
-    });
-    return this.#initialization;
+    return this.#initialization.run(() => this.#proposeInitialization());
   }
 
   async #proposeInitialization(): Promise<void> {

@@ -13,7 +13,7 @@ import type { BlockId, InodeId } from "../../common/ids.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { Clock, Timer, Timers } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { orTimeout, sleep, yieldToEvents } from "../../world/waiting.ts";
 import { storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, inodeRow } from "../model/inode.ts";
@@ -206,9 +206,7 @@ export class Census {
 
   #pause(workMs: number): Promise<void> {
     const { timers } = this.#options;
-    return new Promise((resolve) => {
-      if (this.#isAwaited) timers.soon(resolve);
-      else timers.after(Math.max(PAUSE_MS, Math.round(PAUSE_PER_WORK * workMs)), resolve);
-    });
+    if (this.#isAwaited) return yieldToEvents(timers);
+    return sleep(Math.max(PAUSE_MS, Math.round(PAUSE_PER_WORK * workMs)), { timers });
   }
 }

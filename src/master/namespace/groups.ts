@@ -7,10 +7,12 @@
  * for a process, or a timeout), the old answer stays valid.
  * @module
  */
+
 import { execFile } from "node:child_process";
 import { userInfo } from "node:os";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { Principal } from "../model/api.ts";
 
@@ -69,7 +71,7 @@ export class OsGroupMapping implements GroupMapping {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #ask: (user: string) => Promise<readonly string[] | null>;
   readonly #known = new BoundedMap<string, Known>(CACHE_ENTRIES_MAX);
-  readonly #asking = new Map<string, Promise<readonly string[]>>();
+  readonly #asking = new SingleFlight<readonly string[], string>();
 
   constructor(clock: Pick<Clock, "monotonicMs">, ask = askSystem) {
     this.#clock = clock;
@@ -84,7 +86,7 @@ export class OsGroupMapping implements GroupMapping {
     const known = this.#known.get(user);
     const ageMs = known === undefined ? Infinity : this.#clock.monotonicMs() - known.askedMs;
     if (known !== undefined && ageMs < CACHE_MS) return known.groups;
-    const asking = this.#asking.get(user) ?? this.#refresh(user);
+    const asking = this.#asking.run(() => this.#answer(user), user);
     if (known === undefined) return asking;
     if (ageMs > STALE_MS) return asking.catch(() => known.groups);
     asking.catch(() => {}); // the old answer stays valid; the next call retries
@@ -94,12 +96,6 @@ export class OsGroupMapping implements GroupMapping {
   /** The last known groups, without asking the system; empty when there was no answer yet. */
   knownGroupsOf(user: string): readonly string[] {
     return this.#known.get(user)?.groups ?? [];
-  }
-
-  #refresh(user: string): Promise<readonly string[]> {
-    const asking = this.#answer(user).finally(() => this.#asking.delete(user));
-    this.#asking.set(user, asking);
-    return asking;
   }
 
   async #answer(user: string): Promise<readonly string[]> {

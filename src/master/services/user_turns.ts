@@ -6,6 +6,7 @@
  * that wait stay few.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type {
   CallContext,
@@ -15,6 +16,7 @@ import type {
   UnaryHandler,
 } from "../../rpc/service.ts";
 import type { World } from "../../world/ports.ts";
+import { sleep } from "../../world/waiting.ts";
 
 const SAVED_MS = 1000;
 const WAIT_MS_MAX = 10_000;
@@ -47,7 +49,8 @@ export class UserTurns {
   take(user: string, call: Pick<CallContext, "signal">): Promise<void> | null {
     const perSecond = this.#options.perSecond();
     if (perSecond <= 0) return null;
-    const nowMs = this.#options.world.clock.monotonicMs();
+    const { clock, timers } = this.#options.world;
+    const nowMs = clock.monotonicMs();
     const paidMs = Math.max(this.#paidMs.get(user) ?? 0, nowMs);
     const waitMs = paidMs + 1000 / perSecond - nowMs - Math.max(SAVED_MS, 1000 / perSecond);
     if (waitMs > 0) this.heldCount += 1;
@@ -59,26 +62,11 @@ export class UserTurns {
       );
     this.#paidMs.set(user, paidMs + 1000 / perSecond);
     if (this.#paidMs.size > USERS_MAX) this.#forgetIdle(nowMs);
-    return waitMs > 0 ? this.#pause(waitMs, call.signal) : null;
+    return waitMs > 0 ? sleep(waitMs, { timers, signal: call.signal }) : null;
   }
 
   #forgetIdle(nowMs: number): void {
     for (const [user, paidMs] of this.#paidMs) if (paidMs <= nowMs) this.#paidMs.delete(user);
-  }
-
-  #pause(timeMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const cancelled = () => {
-        timer.cancel();
-        reject(new RockpoolError("CANCELLED", "The call was cancelled"));
-      };
-      const timer = this.#options.world.timers.after(timeMs, () => {
-        signal.removeEventListener("abort", cancelled);
-        resolve();
-      });
-      if (signal.aborted) cancelled();
-      else signal.addEventListener("abort", cancelled, { once: true });
-    });
   }
 }
 

@@ -5,8 +5,9 @@
  * in turns, all would end at the same moment, and could miss their deadlines together.
  * @module
  */
+
 import { performance } from "node:perf_hooks";
-import { pause } from "../../rpc/pause.ts";
+import { sleep } from "../../world/waiting.ts";
 
 /** Node accepts one connection in a turn of the event loop, so others need many turns. */
 const PAUSE = { minMs: 2, shareOfBatch: 0.5 };
@@ -29,7 +30,7 @@ export class RegistrationQueue {
 
   async #serve(): Promise<void> {
     for (let tookMs = 0; this.#waiting.size > 0; ) {
-      await pause(Math.max(PAUSE.minMs, PAUSE.shareOfBatch * tookMs));
+      await sleep(Math.max(PAUSE.minMs, PAUSE.shareOfBatch * tookMs));
       const oldest = Math.min(...this.#waiting.keys());
       const run = this.#waiting.get(oldest);
       this.#waiting.delete(oldest);

@@ -2,6 +2,7 @@
  * The leader's side of a `StageFile` stream (worker/streams/persist_service.ts).
  * @module
  */
+
 import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { decodeReceipt, mustResend } from "../../common/staging.ts";
 import type {
@@ -11,6 +12,7 @@ import type {
   StageFileResponse,
 } from "../../proto/gen/rockpool_internal.ts";
 import type { BidiCall } from "../../rpc/channel.ts";
+import { onAbort } from "../../world/waiting.ts";
 import { type PersistResult, type Put, storeErrorOf } from "../leader/durability/persist_task.ts";
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
@@ -40,8 +42,7 @@ export class StagingCall {
   async stage(file: PersistFileRequestInit, obsolete?: AbortSignal): Promise<PersistResult> {
     const answer = this.#ask({ file });
     const tell = () => this.#state === "waiting" && this.#call.send({ isObsolete: true });
-    if (obsolete?.aborted) tell();
-    obsolete?.addEventListener("abort", tell);
+    onAbort(obsolete, tell);
     const { staged, isHeld } = await answer;
     if (!isHeld) this.#end();
     if (staged === undefined) throw new RockpoolError("INTERNAL", "The worker has staged nothing");

@@ -2,9 +2,9 @@
  * `journal checkpoint` and `journal backup`. Texts are Alluxio 2.9.4's.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { BackupState } from "../../proto/gen/meta_master.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";

@@ -5,13 +5,13 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../client/file_system.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import { ignoring, isRockpoolError } from "../../common/errors.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
 import { Semaphore } from "../../world/concurrency.ts";
+import { sleep, withTimeLimit } from "../../world/waiting.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type Command, errorText, PartialFailure } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
@@ -55,6 +55,7 @@ async function persistAll(files: FileSystem, signal: AbortSignal) {
 
 /** @returns what is left */
 async function drainStores(files: FileSystem, signal: AbortSignal): Promise<readonly string[]> {
+  setMaxListeners(0, signal);
   for (; ; await sleep(POLL_MS)) {
     const { failures, waitedCount } = await persistAll(files, signal);
     if (failures.length > 0) return failures;
@@ -75,11 +76,8 @@ export const drain: Command = {
     const timeoutMs = parseDurationMs(given.value("timeout") ?? TIMEOUT) ?? 0;
     if (timeoutMs <= 0 || timeoutMs >= 2 ** 31)
       throw new UsageError("--timeout takes a time such as 5min, of at most 24 days");
-    const ended = new AbortController();
-    setMaxListeners(0, ended.signal);
-    setTimeout(() => ended.abort(), timeoutMs).unref();
-    session.console.signal.addEventListener("abort", () => ended.abort());
-    const left = await drainStores(await session.files(), ended.signal);
+    const drain = async (signal: AbortSignal) => drainStores(await session.files(), signal);
+    const left = await withTimeLimit(drain, timeoutMs, { signal: session.console.signal });
     session.console.signal.throwIfAborted();
     if (left.length === 0) {
       await say(session.console, "Nothing waits for an under store.");

@@ -2,7 +2,9 @@
  * `fsadmin metrics clear` and `fsadmin statelock`. Texts are those of Alluxio 2.9.4.
  * @module
  */
+
 import { isRockpoolError, messageOf } from "../../common/errors.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
@@ -32,19 +34,16 @@ async function clearWorkers(session: Session, given: ParsedArguments): Promise<n
     1,
     countOf(given.value("parallelism") ?? String(PARALLEL), "--parallelism"),
   );
-  const waiting = [...chosen];
   const failed: string[] = [];
-  const work = async () => {
-    for (let worker = waiting.shift(); worker !== undefined; worker = waiting.shift())
-      try {
-        await files.admin.clearWorkerMetrics(worker.address);
-        await say(console, `Successfully cleared metrics of worker ${worker.address.host}.`);
-      } catch (error) {
-        if (!isRockpoolError(error)) throw error;
-        failed.push(`${worker.address.host}: ${messageOf(error)}`);
-      }
-  };
-  await Promise.all(Array.from({ length: Math.min(parallel, chosen.length) }, work));
+  await forEachLimited(chosen, parallel, async (worker) => {
+    try {
+      await files.admin.clearWorkerMetrics(worker.address);
+      await say(console, `Successfully cleared metrics of worker ${worker.address.host}.`);
+    } catch (error) {
+      if (!isRockpoolError(error)) throw error;
+      failed.push(`${worker.address.host}: ${messageOf(error)}`);
+    }
+  });
   for (const one of failed) sayError(console, `Failed to clear metrics of workers ${one}`);
   return failed.length === 0 ? EXIT_OK : EXIT_FAILED;
 }

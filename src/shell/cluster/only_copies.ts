@@ -7,10 +7,10 @@
  * is warned of them.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NamedWorker } from "../../client/admin/cluster_admin.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { GetOnlyCopiesResponse } from "../../proto/gen/rockpool_internal.ts";
+import { sleep } from "../../world/waiting.ts";
 import { say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 
@@ -62,7 +62,7 @@ export async function untilStored(
       );
     toldCount = waitingCount;
     const restMs = Math.max(POLL_MS, REST_RATIO * (nowMs - askedMs));
-    await sleep(restMs, undefined, { signal: console.signal });
+    await sleep(restMs, { signal: console.signal });
   }
 }
 

@@ -5,10 +5,12 @@
  * commands fail, while Alluxio reports success.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import type { JournalView } from "../../client/admin/journal_admin.ts";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { parseDurationMs } from "../../common/units.ts";
+import { backgroundTimers } from "../../world/node_world.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type CommandTable, notSupported } from "../core/command.ts";
@@ -124,7 +126,7 @@ async function tellProgress(session: Session, at: string, isOver: () => boolean)
             : `${at} is a learner and catches up`;
     if (text !== "" && text !== told && !isOver()) await say(session.console, text);
     told = text;
-    await sleep(LOOK_EVERY_MS, undefined, { ref: false });
+    await sleep(LOOK_EVERY_MS, { timers: backgroundTimers });
   }
 }
 

@@ -2,7 +2,6 @@
  * `top`: who uses the cluster, and what they wait for.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { visible } from "../../common/visible.ts";
 import {
   type ActivityReport,
@@ -14,6 +13,7 @@ import {
   totalMsOf,
   type UsageRow,
 } from "../../telemetry/activity_report.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Command } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import { aligned, drawFrame, durationOption, formatBytes, formatMs } from "../core/live_view.ts";
@@ -109,7 +109,7 @@ export const top: Command = {
       else if (repeats) await drawFrame(console, linesOf(report));
       else await say(console, linesOf(report).join("\n"));
       if (!repeats) return EXIT_OK;
-      await sleep(intervalMs ?? INTERVAL_MS, undefined, { signal: console.signal });
+      await sleep(intervalMs ?? INTERVAL_MS, { signal: console.signal });
     }
   },
 };

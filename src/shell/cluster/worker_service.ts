@@ -7,13 +7,13 @@
  * row, and no file on its way to the under store would be lost with it.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NamedWorker } from "../../client/admin/cluster_admin.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import { WorkerKeys } from "../../conf/worker_keys.ts";
 import { askWeb, type WebAccess } from "../../tls/ask_web.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { CommandTable } from "../core/command.ts";
@@ -157,7 +157,7 @@ async function awaitHandover(session: Session, worker: NamedWorker, limits: Watc
   const { console, configuration } = session;
   await say(console, `Worker ${nameOf(worker)} is handing its cached blocks over to the others`);
   do {
-    await sleep(POLL_MS, undefined, { signal: console.signal });
+    await sleep(POLL_MS, { signal: console.signal });
     if (!(await operationsOf(worker, webAccessFor(configuration)))?.isHandingOver) return;
   } while (performance.now() < limits.untilMs);
   limits.warnings.push(
@@ -208,7 +208,7 @@ async function watch(
       const fate = await fateOfFiles(session, files, worker, limits);
       return fate === "silent" ? fate : "busy";
     }
-    await sleep(POLL_MS, undefined, { signal: console.signal });
+    await sleep(POLL_MS, { signal: console.signal });
   }
 }
 
@@ -261,7 +261,7 @@ async function settle(
     console,
     `Clients take ${REFRESH_KEY}=${refreshMs}ms to be updated on the new worker list so this command will block for the same amount of time to ensure the update propagates to clients in the cluster.`,
   );
-  await sleep(refreshMs, undefined, { signal: console.signal });
+  await sleep(refreshMs, { signal: console.signal });
   await say(
     console,
     "Verifying the decommission has taken effect by listing all available workers on the master",

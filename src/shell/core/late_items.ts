@@ -2,6 +2,7 @@
  * Notifies a user who waits long for the first item of a list, or for a change.
  * @module
  */
+import { settlesWithin } from "../../world/waiting.ts";
 
 /** @param tell called once when the first item takes longer than `lateMs`; never after that item */
 export async function* toldWhenLate<T>(
@@ -26,10 +27,6 @@ export async function toldWhenSlow<T>(
   lateMs: number,
   tell: () => void,
 ): Promise<T> {
-  const timer = setTimeout(tell, lateMs);
-  try {
-    return await work;
-  } finally {
-    clearTimeout(timer);
-  }
+  if (!(await settlesWithin(work, lateMs))) tell();
+  return work;
 }

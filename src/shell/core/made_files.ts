@@ -3,11 +3,13 @@
  * that ignores case, and the second copy must not replace the first.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { Mutex } from "../../world/concurrency.ts";
 
 /** Some file systems have no unique inode numbers, so size and time count, too. */
 async function identityOf(path: string): Promise<string> {
@@ -23,8 +25,7 @@ async function hashOf(path: string): Promise<string> {
 
 export class MadeFiles {
   readonly #identities = new Set<string>();
-  /** Files get their names one at a time. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #renames = new Mutex();
 
   /**
    * Gives a complete temporary file its name.
@@ -32,15 +33,14 @@ export class MadeFiles {
    */
   async name(temporary: string, target: string): Promise<void> {
     const identity = await identityOf(temporary);
-    const renamed = this.#last.then(async () => {
+    const isRenamed = await this.#renames.run(async () => {
       // A target that cannot be examined is new, or fails the rename.
       if (this.#identities.has(await identityOf(target).catch(() => ""))) return false;
       await rename(temporary, target);
       this.#identities.add(identity);
       return true;
     });
-    this.#last = renamed.catch(() => undefined); // awaited below
-    if (await renamed) return;
+    if (isRenamed) return;
     if ((await hashOf(temporary)) === (await hashOf(target))) return rm(temporary);
     throw new RockpoolError(
       "ALREADY_EXISTS",

@@ -5,11 +5,13 @@
  * Other load on the machine affects the results.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { availableParallelism, cpus } from "node:os";
 import type { FileSystem } from "../../client/file_system.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { parseSizeBytes } from "../../common/units.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf } from "../core/command.ts";
 import { type Console, EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
@@ -90,7 +92,7 @@ export async function measure(
         if (!isNew || measured.errors.size < ERRORS_SHOWN)
           measured.errors.set(text, (measured.errors.get(text) ?? 0) + 1);
         // Pauses, so that a call that fails at once is not repeated a million times.
-        await new Promise((resolve) => setTimeout(resolve, 10));
+        await sleep(10);
       }
     }
   };

@@ -11,7 +11,6 @@ import { randomInt } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { FileSystem } from "../../client/file_system.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { loadConfiguration } from "../../conf/load.ts";
@@ -22,6 +21,7 @@ import { HOST, type LocalNode } from "../../local/plan.ts";
 import { type LocalCluster, runningIdentity, stopNodes } from "../../local/processes.ts";
 import { findLeader } from "../../processes/probe.ts";
 import { isRunning, signalProcess } from "../../processes/process_table.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { type Command, countOf } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, green, red, say } from "../core/console.ts";
@@ -172,7 +172,7 @@ async function attack(
       for (let round = 0; !isOver && performance.now() < endMs; round++) {
         const aliveMs = Math.min(randomInt(1, plan.maxAliveMs), endMs - performance.now());
         await say(console, `Round ${round}: Planning Master Alive Time ${Math.round(aliveMs)}ms.`);
-        await sleep(Math.max(0, aliveMs), undefined, { signal: console.signal });
+        await sleep(Math.max(0, aliveMs), { signal: console.signal });
         await say(console, `Round ${round} : Crash Master...`);
         await say(
           console,

@@ -8,6 +8,7 @@ import { availableParallelism } from "node:os";
 import type { FileSystem, ListOptions } from "../../client/file_system.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import {
@@ -148,19 +149,16 @@ async function repairAll(
   threads: number,
 ): Promise<void> {
   const { console } = session;
-  const waiting = topmost(paths);
   const failures: string[] = [];
-  const work = async () => {
-    for (let path = waiting.shift(); path !== undefined; path = waiting.shift())
-      try {
-        await sayNames(console, `repairing path: ${path}`);
-        await repairOne(files, path);
-        await sayNames(console, `${path} repaired`);
-      } catch (error) {
-        failures.push(`${visible(path)}: ${messageOf(error)}`);
-      }
-  };
-  await Promise.all(Array.from({ length: Math.min(threads, waiting.length) }, work));
+  await forEachLimited(topmost(paths), threads, async (path) => {
+    try {
+      await sayNames(console, `repairing path: ${path}`);
+      await repairOne(files, path);
+      await sayNames(console, `${path} repaired`);
+    } catch (error) {
+      failures.push(`${visible(path)}: ${messageOf(error)}`);
+    }
+  });
   await say(console, "");
   if (failures.length > 0)
     throw new RockpoolError(

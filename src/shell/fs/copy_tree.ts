@@ -22,7 +22,9 @@ import type { FileOutStream } from "../../client/write/file_out_stream.ts";
 import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { Semaphore } from "../../world/concurrency.ts";
 import { makeFolder } from "../../world/folders.ts";
+import { Condition, retry } from "../../world/waiting.ts";
 import { errorText, isLeftBehind, PartialFailure } from "../core/command.ts";
 import { type Console, sayNames } from "../core/console.ts";
 import { readLocalStream, writeLocal } from "../core/local_files.ts";
@@ -93,17 +95,16 @@ function localPathOf(error: unknown, { from, to }: Job): string {
 
 /** A queue in which callers wait when there are too many jobs. */
 class JobQueue {
-  readonly #jobs: Job[] = [];
   readonly #failures: string[] = [];
   readonly #leftBehind: string[] = [];
   readonly #run: (job: Job) => Promise<void>;
-  readonly #threads: number;
-  #running = 0;
-  #changed: () => void = () => undefined;
+  readonly #threads: Semaphore;
+  readonly #jobEnded = new Condition();
+  #unfinishedCount = 0;
   #copied = 0;
 
   constructor(threads: number, run: (job: Job) => Promise<void>) {
-    this.#threads = threads;
+    this.#threads = new Semaphore(threads);
     this.#run = run;
   }
 
@@ -125,28 +126,18 @@ class JobQueue {
   }
 
   async add(job: Job): Promise<void> {
-    while (this.#jobs.length >= WALK_AHEAD_MAX) await this.#change();
-    this.#jobs.push(job);
-    this.#fill();
+    await this.#jobEnded.until(() => this.#threads.waitingCount < WALK_AHEAD_MAX);
+    this.#unfinishedCount += 1;
+    void this.#threads
+      .run(() => this.#one(job))
+      .then(() => {
+        this.#unfinishedCount -= 1;
+        this.#jobEnded.notify();
+      });
   }
 
-  async drained(): Promise<void> {
-    while (this.#running > 0 || this.#jobs.length > 0) await this.#change();
-  }
-
-  #change(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#changed = resolve;
-    });
-  }
-
-  #fill(): void {
-    while (this.#running < this.#threads) {
-      const job = this.#jobs.shift();
-      if (job === undefined) return;
-      this.#running += 1;
-      void this.#one(job);
-    }
+  drained(): Promise<void> {
+    return this.#jobEnded.until(() => this.#unfinishedCount === 0);
   }
 
   async #one(job: Job): Promise<void> {
@@ -160,9 +151,6 @@ class JobQueue {
       );
     }
     await job.within?.end();
-    this.#running -= 1;
-    this.#fill();
-    this.#changed();
   }
 }
 
@@ -461,15 +449,11 @@ export class TreeCopy {
     const target = job.to.kind === "cluster" ? null : await this.#entryOf(job.to);
     // A stream can be read or written only once, so its copy cannot be repeated.
     const isStream = job.entry.isStream || target?.isStream === true;
-    for (let tries = 1; ; tries++)
-      try {
-        await this.#copyOnce(job);
-        break;
-      } catch (error) {
-        const mayRetry = !isStream && isRockpoolError(error, "UNAVAILABLE") && tries < TRIES;
-        if (!mayRetry || this.#console.signal.aborted)
-          throw localFailure(error, localPathOf(error, job));
-      }
+    const retryIf = (error: unknown) =>
+      !isStream && isRockpoolError(error, "UNAVAILABLE") && !this.#console.signal.aborted;
+    await retry({ attemptsMax: TRIES, retryIf }, () => this.#copyOnce(job)).catch((error) => {
+      throw localFailure(error, localPathOf(error, job));
+    });
     if (job.to.kind === "cluster") await this.#keep(job); // a local file has its mode
     this.#progress.clear();
     // Nothing is printed when standard output may contain the copied data.

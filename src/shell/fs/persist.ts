@@ -4,10 +4,11 @@
  */
 
 import { dirname } from "node:path/posix";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../client/file_status.ts";
 import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
+import { sleep } from "../../world/waiting.ts";
 import { type Command, countOf, errorText, PartialFailure } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import { expandAll, statusOf, type Target } from "../core/paths.ts";
@@ -64,7 +65,7 @@ async function persistOne(session: Session, target: Target, timeoutMs: number): 
         `${visible(target.path)} is still ${status.persistence} after ${timeoutMs} ms`,
         "It is persisted in the background; look again with `fs ls`",
       );
-    await sleep(PERSIST_POLL_MS, undefined, { signal });
+    await sleep(PERSIST_POLL_MS, { signal });
   }
 }
 
@@ -75,19 +76,17 @@ async function persistAll(
   { parallel, timeoutMs }: { readonly parallel: number; readonly timeoutMs: number },
 ): Promise<{ readonly done: number; readonly failures: readonly string[] }> {
   const failures: string[] = [];
-  let next = 0;
+  const { signal } = session.console;
   let done = 0;
-  const work = async () => {
-    for (let target = targets[next++]; target !== undefined; target = targets[next++])
-      try {
-        await persistOne(session, target, timeoutMs);
-        done += 1;
-      } catch (error) {
-        if (session.console.signal.aborted) return;
-        failures.push(errorText(error));
-      }
-  };
-  await Promise.all(Array.from({ length: Math.min(parallel, targets.length) }, work));
+  await forEachLimited(targets, parallel, async (target) => {
+    if (signal.aborted) return;
+    try {
+      await persistOne(session, target, timeoutMs);
+      done += 1;
+    } catch (error) {
+      if (!signal.aborted) failures.push(errorText(error));
+    }
+  });
   return { done, failures };
 }
 

@@ -4,11 +4,11 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
 import { PROFILE_NAME, type ProfileGap, type ProfileRecord } from "../../fuse/profile/records.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { Command } from "../core/command.ts";
 import { type Console, EXIT_OK, say } from "../core/console.ts";
 import { drawFrame, durationOption, formatBytes, formatMs } from "../core/live_view.ts";
@@ -40,7 +40,7 @@ async function* batchesOf(file: FileHandle, durationMs: number, signal: AbortSig
     rest = lines.pop() ?? "";
     yield lines.map((line) => JSON.parse(line)) as Batch; // as the mount wrote them
     if (performance.now() >= endMs) return;
-    await sleep(bytesRead < READ_BYTES ? POLL_MS : 0, undefined, { signal });
+    await sleep(bytesRead < READ_BYTES ? POLL_MS : 0, { signal });
   }
 }
 

@@ -2,10 +2,10 @@
  * `security ca`: replaces the CA of a running cluster in three steps. Each can be repeated.
  * @module
  */
-import { setTimeout as pause } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
 import type { HostEntry } from "../../launch/hosts_file.ts";
+import { sleep } from "../../world/waiting.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
@@ -50,7 +50,7 @@ async function requireOnAllHosts(
     throw new Error(texts.no);
   });
   if (!isReady) throw new RockpoolError("FAILED_PRECONDITION", "Nothing was changed", texts.remedy);
-  await pause(LOOK_MS);
+  await sleep(LOOK_MS);
 }
 
 async function addNew({ session, folder, authority, orderWith }: Step): Promise<number> {

@@ -5,11 +5,11 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRockpoolError } from "../../common/errors.ts";
 import { lockFolderAt } from "../../world/folder_lock.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { replaceFile } from "../../world/replace_file.ts";
+import { sleep } from "../../world/waiting.ts";
 
 const LOCKED_MS_MAX = 10_000;
 const TRY_EVERY_MS = 20;
@@ -30,7 +30,7 @@ export function readSecrets(path: string): string {
 /** @returns a function that releases the lock */
 async function lock({ path, content }: SecretsFile, signal: AbortSignal): Promise<() => void> {
   const deadlineMs = performance.now() + LOCKED_MS_MAX;
-  for (; ; await sleep(TRY_EVERY_MS, undefined, { signal }))
+  for (; ; await sleep(TRY_EVERY_MS, { signal }))
     try {
       return lockFolderAt(`${path}.lock`, {
         subject: `The file of ${content} ${path}`,

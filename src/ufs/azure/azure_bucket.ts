@@ -10,7 +10,6 @@
 import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { setTimeout as delay } from "node:timers/promises";
 import type {
   BlobBeginCopyFromUrlPollState,
   BlobGetPropertiesResponse,
@@ -21,7 +20,8 @@ import type {
 } from "@azure/storage-blob";
 import { RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
-import { forEachOf } from "../attempts.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
+import { sleep } from "../../world/waiting.ts";
 import { formerEtagsOf, withEtag } from "../s3/former_etags.ts";
 import type { NewPart, ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
 import { LEASED, rangeIgnored, S3Error, versionChanged } from "../s3/s3_errors.ts";
@@ -303,7 +303,7 @@ export class AzureBucket implements ObjectBucket {
   /** The SDK's poller would accept another writer's copy, and never end for an aborted one. */
   async #awaitCopy(what: string, to: string, copyId: string | undefined): Promise<string> {
     for (;;) {
-      await delay(COPY_LOOK_MS);
+      await sleep(COPY_LOOK_MS);
       const now = await this.#look(to);
       // The original must stay: the next attempt finds out whose blob is there.
       if (now === null || now.properties.copyId !== copyId)
@@ -380,7 +380,7 @@ export class AzureBucket implements ObjectBucket {
       else if (!(await this.removeSeen(key, etag, confirm))) replaced.push(key);
     };
     const files = objects.filter(({ key }) => !key.endsWith("/"));
-    await forEachOf(files, REMOVALS_AT_ONCE, removeOne);
+    await forEachLimited(files, REMOVALS_AT_ONCE, removeOne);
     const folders = objects.map(({ key }) => key).filter((key) => key.endsWith("/"));
     for (const folder of folders.sort((a, b) => b.length - a.length))
       await this.#removeFolder(folder, confirm);

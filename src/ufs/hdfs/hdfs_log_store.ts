@@ -10,13 +10,15 @@
  * `dfs.datanode.synconclose` they are also on disk then.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
-import { pauseAfter } from "../attempts.ts";
+import { retry } from "../../world/waiting.ts";
+import { pauseAfter, storeRetries } from "../attempts.ts";
 import { requireLogName } from "../log_name.ts";
 import type { LogStore } from "../log_store.ts";
 import { probeFolder, probeLogStore } from "../log_store_probe.ts";
@@ -80,19 +82,19 @@ export class HdfsLogStore implements LogStore {
   async #create(path: string, content: Content): Promise<Made> {
     const folder = path.slice(0, path.lastIndexOf("/"));
     await this.#makeFolder(folder);
-    for (let attempt = 1; ; attempt++) {
+    // After any other error than UnknownRename, no object was made: it may be tried again.
+    const retryIf = (error: unknown) =>
+      isRockpoolError(error, "UNAVAILABLE") && !(error instanceof UnknownRename);
+    return retry({ ...storeRetries(ATTEMPTS_MAX, PAUSE_MIN_MS), retryIf }, async () => {
       const temporary = `${folder}/${TEMPORARY_PREFIX}${randomBytes(8).toString("hex")}`;
       try {
         const written = await this.#write(temporary, content);
         return await this.#publish(written, temporary, path);
       } catch (error) {
         await this.#discard(temporary);
-        // After any other error than UnknownRename, no object was made: it may be tried again.
-        if (error instanceof UnknownRename) throw error;
-        if (!isRockpoolError(error, "UNAVAILABLE") || attempt >= ATTEMPTS_MAX) throw error;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
+        throw error;
       }
-    }
+    });
   }
 
   async #makeFolder(folder: string): Promise<void> {

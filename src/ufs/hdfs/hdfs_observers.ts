@@ -5,6 +5,7 @@
  * lags. A file that it does not know yet would count as gone, and its rename or removal as done.
  * @module
  */
+import { orTimeout } from "../../world/waiting.ts";
 
 /** The bean whose `State` is "active", "standby" or "observer". */
 export const STATE_BEAN = "Hadoop:service=NameNode,name=NameNodeStatus";
@@ -71,16 +72,8 @@ export class HdfsObservers {
 
   /** One question at a time. Null when its answer is late: the page may hang again. */
   #retry(nameNode: string): Promise<string | null> {
-    const asked =
-      this.#retries.get(nameNode) ??
-      new Promise<string | null>((resolve) => {
-        const timer = setTimeout(resolve, RETRY_WAIT_MS, null);
-        void this.#stateOf(nameNode).then((state) => {
-          clearTimeout(timer);
-          this.#retries.delete(nameNode);
-          resolve(state);
-        });
-      });
+    const ask = () => this.#stateOf(nameNode).finally(() => this.#retries.delete(nameNode));
+    const asked = this.#retries.get(nameNode) ?? orTimeout(ask(), RETRY_WAIT_MS);
     this.#retries.set(nameNode, asked);
     return asked;
   }

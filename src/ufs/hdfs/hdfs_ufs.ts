@@ -14,8 +14,9 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { backgroundTimers } from "../../world/node_world.ts";
+import { sleep } from "../../world/waiting.ts";
 import { pauseAfter } from "../attempts.ts";
 import type { Capabilities } from "../capabilities.ts";
 import { checkedReplace } from "../checked_replace.ts";
@@ -298,7 +299,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     await discard();
     const later = async () => {
       for (const pauseMs of LATE_MS) {
-        await delay(pauseMs, undefined, { ref: false });
+        await sleep(pauseMs, { timers: backgroundTimers });
         await discard();
       }
     };

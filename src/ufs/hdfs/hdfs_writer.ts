@@ -3,8 +3,9 @@
  * @module
  */
 import type { ClientRequest } from "node:http";
-import { setTimeout as delay } from "node:timers/promises";
+import { backoffMs } from "../../common/backoff.ts";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { sleep } from "../../world/waiting.ts";
 import type { UfsStatus, UfsWriter } from "../under_file_system.ts";
 import { answerTo, parsed, textOf, type WebHdfsClient } from "./webhdfs_client.ts";
 
@@ -49,12 +50,8 @@ export class HdfsWriter implements UfsWriter {
     this.#file.body.flushHeaders();
     let isOver = false;
     const made = async () => {
-      for (
-        let pauseMs = 2;
-        !isOver && !(await this.#file.isMade());
-        pauseMs = Math.min(200, pauseMs * 2)
-      )
-        await delay(pauseMs);
+      for (let polls = 1; !isOver && !(await this.#file.isMade()); polls++)
+        await sleep(backoffMs(polls, { minMs: 2, maxMs: 200 }));
     };
     try {
       await this.#told(Promise.race([made(), this.#refused()]));

@@ -17,6 +17,7 @@
 import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
+import { Mutex } from "../../world/concurrency.ts";
 import { type MountEntry, mountIn, readMounts } from "../../world/mount_table.ts";
 import { SharedCalls } from "../../world/shared_calls.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
@@ -92,7 +93,7 @@ export class KnownDisks {
   /** Disks that the leader has named. They are not written, and yield to the notes. */
   readonly #told = new Map<string, string>();
   #disks: Promise<Map<string, string>> | null = null;
-  #written: Promise<void> = Promise.resolve();
+  readonly #writes = new Mutex();
   #isInUse: (root: string) => boolean = () => false;
 
   /**
@@ -313,9 +314,7 @@ export class KnownDisks {
 
   /** Writes one after the other, since they share a temporary file. */
   #write(disks: ReadonlyMap<string, string>): Promise<void> {
-    const written = this.#written.then(() => this.#replaceFile(disks));
-    this.#written = written.catch(() => {}); // the caller is told
-    return written;
+    return this.#writes.run(() => this.#replaceFile(disks));
   }
 
   async #replaceFile(disks: ReadonlyMap<string, string>): Promise<void> {

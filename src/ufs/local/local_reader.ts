@@ -2,9 +2,11 @@
  * Reads one version of a local file.
  * @module
  */
+
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { UfsReader } from "../under_file_system.ts";
 import { told } from "./local_errors.ts";
 import type { StoreLanes } from "./store_lanes.ts";
@@ -60,7 +62,7 @@ export async function openFile(
 export class LocalReaders {
   readonly #lanes: StoreLanes;
   /** Waits for writes, by device and version. All readers of a version take one lane for it. */
-  readonly #waits = new Map<string, Promise<void>>();
+  readonly #waits = new SingleFlight<void, string>();
 
   constructor(lanes: StoreLanes) {
     this.#lanes = lanes;
@@ -85,11 +87,7 @@ export class LocalReaders {
   ): Promise<void> | undefined {
     if (stats.size <= SHORT_BYTES || Date.now() - stats.ctimeMs > WRITE_MAX_MS) return;
     const key = `${stats.dev}-${fingerprint}`;
-    const wait =
-      this.#waits.get(key) ??
-      this.#lanes.run(() => passWrite(handle, stats)).finally(() => this.#waits.delete(key));
-    this.#waits.set(key, wait);
-    return wait;
+    return this.#waits.run(() => this.#lanes.run(() => passWrite(handle, stats)), key);
   }
 }
 

@@ -19,7 +19,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { forEachOf } from "../attempts.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX, type UfsConfirming, type UfsMoving } from "../under_file_system.ts";
 import type { ObjectBucket } from "./s3_client.ts";
@@ -393,8 +393,10 @@ export class S3DirectoryRename {
       const batch = sources.slice(at, at + size);
       const [quick, slow] = [batch.filter(isQuick), batch.filter((one) => !isQuick(one))];
       const areFree = isEnforced || (quick.length > COPIES_AT_ONCE && (await this.#areFree(quick)));
-      await forEachOf(quick, areFree ? BATCH_MAX : COPIES_AT_ONCE, (one) => copy(one, areFree));
-      await forEachOf(slow, COPIES_AT_ONCE, (one) => copy(one, false));
+      await forEachLimited(quick, areFree ? BATCH_MAX : COPIES_AT_ONCE, (one) =>
+        copy(one, areFree),
+      );
+      await forEachLimited(slow, COPIES_AT_ONCE, (one) => copy(one, false));
     }
   }
 
@@ -504,7 +506,7 @@ export class S3DirectoryRename {
       for (const { key } of objects)
         if (await this.#hasOriginal(originals, key))
           (key.endsWith("/") ? folders : files).push(key);
-      await forEachOf(files, COPIES_AT_ONCE, async (key) => {
+      await forEachLimited(files, COPIES_AT_ONCE, async (key) => {
         const copy = await this.#bucket.head(key);
         if (copy === null || !this.#hasCreated(key, copy)) return;
         if (!(await this.#isOlderCopy(copy, this.#oldKeyOf(key)))) return;

@@ -3,7 +3,8 @@
  * know that call. A `confirm` is called before each call.
  * @module
  */
-import { forEachOf, pauseAfter } from "../attempts.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
+import { pauseAfter } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
 import {
   isUnknownCall,
@@ -71,7 +72,7 @@ export class S3Remover {
         this.#worksInBulk = false;
       }
     const replaced: string[] = [];
-    await forEachOf(versions, LOOKS_AT_ONCE, async ({ key, etag }) => {
+    await forEachLimited(versions, LOOKS_AT_ONCE, async ({ key, etag }) => {
       if (!(await this.#removeOne(key, etag ?? "", confirm))) replaced.push(key);
     });
     // In order: some stores keep real directories.
@@ -102,7 +103,7 @@ export class S3Remover {
         if (!isPassing || attempt === ATTEMPTS_MAX) throw error;
         await pauseAfter(attempt, PAUSE_MIN_MS);
         const settled = new Set<string>();
-        await forEachOf(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
+        await forEachLimited(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
           if (etag !== null && (await this.#bucket.head(key))?.etag !== etag) settled.add(key);
         });
         rest = rest.filter(({ key }) => !settled.has(key));

@@ -16,8 +16,9 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { NO_HEADERS } from "../../common/object_headers.ts";
 import type { StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
 import type { HeaderCache } from "../../world/header_cache.ts";
-import { ahead, forEachOf } from "../attempts.ts";
+import { ahead } from "../attempts.ts";
 import type { Capabilities, Publishable, PutOrder } from "../capabilities.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
@@ -301,7 +302,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     const file = key === this.#root ? null : ahead(this.#bucket.head(key));
     let isSame = true;
-    await forEachOf(pages, PAGES_AHEAD, async ({ after, digest }) => {
+    await forEachLimited(pages, PAGES_AHEAD, async ({ after, digest }) => {
       if (isSame && (await this.#bucket.pageDigest?.(prefixOf(key), after)) !== digest)
         isSame = false;
     });

@@ -11,7 +11,9 @@ import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { datedVersion } from "../../common/dated_version.ts";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
-import { pauseAfter } from "../attempts.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
+import { retry } from "../../world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import type { Capabilities } from "../capabilities.ts";
 import { ask } from "../http_ask.ts";
 import { s3Agents } from "../s3/s3_agents.ts";
@@ -131,7 +133,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
     url: URL,
     headers?: Readonly<Record<string, string>>,
   ): Promise<Answer> {
-    for (let attempt = 1; ; attempt++)
+    return retry(storeRetries(ATTEMPTS_MAX, PAUSE_MIN_MS), async () => {
       try {
         const found = await this.#ask(method, url, headers);
         const { statusCode = 0 } = found.answer;
@@ -143,10 +145,9 @@ export class WebUnderFileSystem implements UnderFileSystem {
           STATUS_OF_HTTP[statusCode] ?? (statusCode < 500 ? "FAILED_PRECONDITION" : "UNAVAILABLE"),
         );
       } catch (error) {
-        const known = isRockpoolError(error) ? error : this.#error(url, messageOf(error));
-        if (known.status !== "UNAVAILABLE" || attempt === ATTEMPTS_MAX) throw known;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
+        throw isRockpoolError(error) ? error : this.#error(url, messageOf(error));
       }
+    });
   }
 
   #error(url: URL, what: string, status: StatusName = "UNAVAILABLE"): RockpoolError {
@@ -232,14 +233,11 @@ export class WebUnderFileSystem implements UnderFileSystem {
     const entries = [...entriesOf(html, page.url)];
     for (let some = entries.splice(0, PIECE); some.length > 0; some = entries.splice(0, PIECE)) {
       const found: UfsStatus[] = [];
-      const lookNext = async () => {
-        for (let next = some.shift(); next !== undefined; next = some.shift()) {
-          const child = `${plain}/${next.name}`;
-          const status = next.isDirectory ? this.#statusOf(child, true) : await this.status(child);
-          if (status !== null) found.push(status);
-        }
-      };
-      await Promise.all(Array.from({ length: ASKED_AT_ONCE }, lookNext));
+      await forEachLimited(some, ASKED_AT_ONCE, async ({ name, isDirectory }) => {
+        const child = `${plain}/${name}`;
+        const status = isDirectory ? this.#statusOf(child, true) : await this.status(child);
+        if (status !== null) found.push(status);
+      });
       await take(found);
     }
     return true;

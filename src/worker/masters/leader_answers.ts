@@ -4,8 +4,10 @@
  * Refusals are not remembered.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { World } from "../../world/ports.ts";
+import { settlesWithin } from "../../world/waiting.ts";
 
 /** How long an answer is used after the master would give another one. */
 export const ANSWER_MS = 10_000;
@@ -52,10 +54,7 @@ export class LeaderAnswers<T> {
     this.#known.set(key, { answer: Promise.resolve(answer), untilMs });
   }
 
-  #orLast(asked: Promise<T>, last: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#world.timers.after(LEADER_WAIT_MS, () => resolve(last));
-      asked.then(resolve, reject).finally(() => timer.cancel());
-    });
+  async #orLast(asked: Promise<T>, last: Promise<T>): Promise<T> {
+    return (await settlesWithin(asked, LEADER_WAIT_MS, this.#world)) ? asked : last;
   }
 }

@@ -8,10 +8,13 @@
  * disk is empty after a reboot. Formatting the worker removes them.
  * @module
  */
+
 import { existsSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { Mutex } from "../../world/concurrency.ts";
 import type { Timers } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
 
 /** Name of the file that keeps a worker decommissioned over restarts, in a folder of blocks. */
 export const STANDING_FILE = "decommissioned";
@@ -34,8 +37,7 @@ export class ServiceState {
   readonly #tell: () => Promise<void>;
   #isDecommissioned: boolean;
   #isKept = true;
-  /** The last change that was asked for. Changes are made one after the other. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #changes = new Mutex();
 
   constructor(folders: readonly string[], timers: Timers, tell: () => Promise<void>) {
     this.#paths = folders.map((folder) => join(folder, STANDING_FILE));
@@ -53,14 +55,12 @@ export class ServiceState {
    * if it is to be kept. @throws Error of the disk: then nothing changed
    */
   set(wish: StandingWish): Promise<void> {
-    const done = this.#last.then(() => this.#set(wish));
-    this.#last = done.catch(() => {}); // the caller gets the error from `done`
-    return done;
+    return this.#changes.run(() => this.#set(wish));
   }
 
   /** Writes the state again, since a folder may have been emptied. */
   async noteRestored(): Promise<void> {
-    await this.#last;
+    await this.#changes.idle();
     if (this.#isDecommissioned) await this.set({ isDecommissioned: true, isKept: this.#isKept });
   }
 
@@ -77,10 +77,7 @@ export class ServiceState {
     else for (const path of this.#paths) await removeFile(path);
     this.#isDecommissioned = isDecommissioned;
     this.#isKept = isKept;
-    const late = new Promise<void>((resolve) => {
-      this.#timers.after(TELL_WITHIN_MS, resolve);
-    });
-    await Promise.race([this.#tell(), late]);
+    await orTimeout(this.#tell(), TELL_WITHIN_MS, { timers: this.#timers });
   }
 }
 

@@ -11,6 +11,7 @@ import { ejectionFromWire, preferHealthy } from "../../common/worker_faults.ts";
 import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
 import { WorkerOutliers } from "../../proto/gen/rockpool_internal.ts";
 import { Ejections } from "../../rpc/ejections.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { World } from "../../world/ports.ts";
 import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
 import type { BlockAddress, LeaderCalls } from "../api/worker_api.ts";
@@ -46,7 +47,7 @@ export class Members {
   });
   readonly #deps: Deps;
   #list: readonly Member[] = [];
-  #refreshing: Promise<void> | null = null;
+  readonly #refreshing = new SingleFlight();
   #usedMs = -Infinity;
   #askedMs = -Infinity;
   #rebalancedMs = -Infinity;
@@ -91,10 +92,7 @@ export class Members {
 
   /** Keeps the former list if no leader answers. */
   refresh(): Promise<void> {
-    this.#refreshing ??= this.#ask().finally(() => {
-      this.#refreshing = null;
-    });
-    return this.#refreshing;
+    return this.#refreshing.run(() => this.#ask());
   }
 
   async #ask(): Promise<void> {

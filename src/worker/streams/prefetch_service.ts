@@ -2,11 +2,12 @@
  * BlockPrefetch: fetches small files in batches, as a hint or as a load.
  * @module
  */
+
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { BlockPrefetch, type PrefetchedBlock, Routing } from "../../proto/gen/rockpool_internal.ts";
-import { within } from "../../rpc/call_runner.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+import { orTimeout } from "../../world/waiting.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { ReadDeps } from "./block_source.ts";
@@ -65,7 +66,7 @@ async function load(blocks: readonly PrefetchedBlock[], context: CallContext, de
   const report = async () => {
     isReported = await deps.report();
   };
-  await within(REPORT_WAIT_MS, report());
+  await orTimeout(report(), REPORT_WAIT_MS);
   if (!isReported)
     await Promise.all(
       loaded.map(({ id, lengthBytes }) => deps.leader.commitBlock(id, lengthBytes)),

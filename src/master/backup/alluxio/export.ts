@@ -6,6 +6,7 @@
  * those that Rockpool may give out while the backup is on its way.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
@@ -22,6 +23,7 @@ import {
 } from "../../../proto/gen/alluxio_journal.ts";
 import type { World } from "../../../world/ports.ts";
 import { Turns } from "../../../world/turns.ts";
+import { sleep } from "../../../world/waiting.ts";
 import { withoutEdits } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { DirectoryInode, FileInode, Inode } from "../../model/inode.ts";
@@ -99,9 +101,7 @@ async function settledSnapshot({ store, world }: Pick<ExportOptions, "store" | "
         `${count} changes are on their way to the under stores, and Alluxio could not carry them out`,
         "Stop all clients, see that the under stores answer, and make the backup again",
       );
-    await new Promise<void>((resolve) => {
-      world.timers.after(ASK_AGAIN_MS, resolve);
-    });
+    await sleep(ASK_AGAIN_MS, world);
   }
 }
 

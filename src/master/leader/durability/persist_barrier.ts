@@ -11,7 +11,7 @@ import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
-import { forEachOf } from "../../../ufs/attempts.ts";
+import { forEachLimited } from "../../../world/concurrency.ts";
 import { withTimeLimit } from "../../../world/waiting.ts";
 import { conflictNameOf, openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
@@ -136,7 +136,7 @@ export class PersistBarrier {
   hurry(fileIds: readonly InodeId[]): Promise<number> {
     return withTimeLimit(
       async (givenUp) => {
-        await forEachOf(fileIds, WINDOW, (id) => this.#endDelay(id));
+        await forEachLimited(fileIds, WINDOW, (id) => this.#endDelay(id));
         let count = 0;
         try {
           for await (const { error } of this.#failuresAmong({ givenUp }, fileIds))

@@ -2,7 +2,9 @@
  * Sets quotas, tells what is used of them, and has it counted.
  * @module
  */
+
 import type { Path } from "../../../common/path.ts";
+import { SingleFlight } from "../../../world/concurrency.ts";
 import type { Call, Principal } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -37,7 +39,7 @@ type Parts = Pick<LeaderParts, "journal" | "state" | "proposer">;
 
 export class Quotas {
   readonly #parts: Parts;
-  #counting: Promise<void> | null = null;
+  readonly #counting = new SingleFlight();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -58,7 +60,7 @@ export class Quotas {
         : ({ kind: "setUserQuota", user: owner.user, ...limits } as const);
     await this.#parts.proposer.change(call, command, () => {});
     const counting = this.#count();
-    for (let at = 0; at < WAITED_FOR && this.#counting !== null; at += COUNTED_AT_ONCE)
+    for (let at = 0; at < WAITED_FOR && this.#counting.pending() !== null; at += COUNTED_AT_ONCE)
       await Promise.race([counting, this.#parts.journal.readBarrier()]);
   }
 
@@ -124,12 +126,7 @@ export class Quotas {
 
   /** Counts what is used while this master leads; the next leader goes on. Never rejects. */
   #count(): Promise<void> {
-    this.#counting ??= this.#countAll()
-      .catch(() => {}) // leadership was lost
-      .finally(() => {
-        this.#counting = null;
-      });
-    return this.#counting;
+    return this.#counting.run(() => this.#countAll().catch(() => {})); // leadership was lost
   }
 
   async #countAll(): Promise<void> {

@@ -8,6 +8,7 @@
  * remains is a suspension between the last proof and the call to the store.
  * @module
  */
+import { SingleFlight } from "../../../world/concurrency.ts";
 import type { Clock } from "../../../world/ports.ts";
 import { failAsLeader } from "../leader_error.ts";
 
@@ -26,7 +27,7 @@ export class LeadershipProof {
   #provenAt: Moment = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
   /** When each proposal began that has no result yet, the oldest first. */
   readonly #running = new Set<{ readonly begunAt: Moment }>();
-  #asking: Promise<void> | null = null;
+  readonly #asking = new SingleFlight();
 
   /** @param ask resolves when the other masters have confirmed that this one leads */
   constructor(clock: Clock, ask: () => Promise<void>) {
@@ -76,11 +77,7 @@ export class LeadershipProof {
   /** As `ask`, unless there is a valid proof. */
   async confirm(): Promise<void> {
     // An answer that took long may have waited here while this process was suspended.
-    for (let limitMs = VALID_MS; this.#provenAgoMs() >= limitMs; limitMs = ANSWER_MS) {
-      this.#asking ??= this.ask().finally(() => {
-        this.#asking = null;
-      });
-      await this.#asking;
-    }
+    for (let limitMs = VALID_MS; this.#provenAgoMs() >= limitMs; limitMs = ANSWER_MS)
+      await this.#asking.run(() => this.ask());
   }
 }

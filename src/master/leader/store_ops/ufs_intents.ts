@@ -19,6 +19,7 @@ import { PUT_LEASE_MS } from "../../../common/staging.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import { skewMsOf } from "../../../world/cluster_time.ts";
 import type { Timer } from "../../../world/ports.ts";
+import { deferred, orTimeout } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../../model/intent.ts";
@@ -278,16 +279,11 @@ export class UfsIntents {
     if (signal.aborted) throw LEADS_NO_MORE;
   }
 
-  #sleepOn({ waiters }: Pending): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = () => {
-        timer.cancel();
-        waiters.delete(wake);
-        resolve();
-      };
-      const timer = this.#parts.world.timers.after(INTENT_WAIT_MS, wake);
-      waiters.add(wake);
-    });
+  async #sleepOn({ waiters }: Pending): Promise<void> {
+    const { promise, resolve } = deferred();
+    waiters.add(resolve);
+    await orTimeout(promise, INTENT_WAIT_MS, this.#parts.world);
+    waiters.delete(resolve);
   }
 
   /** Whether an intent is being executed, or waits only for others that are. */

@@ -7,9 +7,9 @@
 import { ignoring, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
-import { forEachOf } from "../../../ufs/attempts.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import { forEachLimited } from "../../../world/concurrency.ts";
 import { orTimeout, sleep } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
@@ -97,7 +97,7 @@ export class UnseenFiles {
   async #checkOwn(directory: Path, unsure: readonly FileInode[]): Promise<void> {
     const { view } = this.#parts.state;
     const ofOthers: Path[] = [];
-    await forEachOf(unsure, AT_ONCE, async ({ id }) => {
+    await forEachLimited(unsure, AT_ONCE, async ({ id }) => {
       if (await this.#isOwn(id)) return;
       const path = view.pathOf(id);
       if (path === null) return;

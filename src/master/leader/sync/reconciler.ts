@@ -8,11 +8,13 @@
  * another inode, and the state machine checks both.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { childOf } from "../../../common/path.ts";
+import { yieldToEvents } from "../../../world/waiting.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -215,7 +217,7 @@ export class Reconciler {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => this.#parts.world.timers.soon(resolve));
+    return yieldToEvents(this.#parts.world.timers);
   }
 }
 

@@ -8,6 +8,7 @@
 
 import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, type Path } from "../../../common/path.ts";
+import { SingleFlight } from "../../../world/concurrency.ts";
 import type { Inode } from "../../model/inode.ts";
 import { wasOnlyCached } from "../../model/listed_before.ts";
 import type { Loading, Prepared } from "../../model/listing.ts";
@@ -31,7 +32,7 @@ export class StoreQueries {
   readonly #parts: SyncParts;
   readonly #reconciler: Reconciler;
   readonly #walks: TreeWalks;
-  readonly #lookups = new Map<string, Promise<boolean | null>>();
+  readonly #lookups = new SingleFlight<boolean | null, string>();
   readonly #listings = new Map<InodeId, ListingProgress>();
 
   constructor(parts: SyncParts) {
@@ -63,15 +64,11 @@ export class StoreQueries {
    */
   async lookUp({ parentId, name }: Name, sinceMs: number, isRead = true) {
     const key = `${parentId}/${name}`;
-    await this.#lookups.get(key)?.catch(() => {}); // reported to the earlier call
+    await this.#lookups.pending(key)?.catch(() => {}); // reported to the earlier call
     if (this.known.isFresh(this.#parts.state.view.child(parentId, name), sinceMs)) return false;
-    const lookup =
-      this.#lookups.get(key) ??
-      this.#reconciler
-        .observe(parentId, { name }, (observed) => this.#lookUp(observed, name, isRead))
-        .finally(() => this.#lookups.delete(key));
-    this.#lookups.set(key, lookup);
-    return (await lookup) ?? false;
+    const lookUp = () =>
+      this.#reconciler.observe(parentId, { name }, (seen) => this.#lookUp(seen, name, isRead));
+    return (await this.#lookups.run(lookUp, key)) ?? false;
   }
 
   /** A bucket shows a file by one cheap request. For anything else it gets a second one at once. */

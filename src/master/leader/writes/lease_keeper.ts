@@ -11,8 +11,8 @@ import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
 import type { Staged } from "../../../common/staging.ts";
-import { forEachOf } from "../../../ufs/attempts.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import { forEachLimited } from "../../../world/concurrency.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
@@ -157,7 +157,7 @@ export class LeaseKeeper {
     const { view } = state;
     for (const id of this.#renewals.keys())
       if (leaseOf(view, id) === null && !isOpen(view.inode(id))) this.#renewals.delete(id);
-    await forEachOf(allLeases(view), REVOKED_AT_ONCE, async (lease) => {
+    await forEachLimited(allLeases(view), REVOKED_AT_ONCE, async (lease) => {
       const { fileId } = lease;
       const open = openFileOf(view, fileId);
       const isExpired = this.#isExpired(lease, open !== null);
