@@ -1,6 +1,7 @@
 /**
  * Runs the black-box tests of the last release, unchanged, against this build: a copy of the
  * checkout gets that release's `test/`. Only the tests in test/released_differences.json may fail.
+ * Their imports follow the sources that have moved (moved_sources.mjs).
  *
  *   npm run test:released                       the suites with real processes
  *   npm run test:released -- test/process/s3    the files whose path begins so
@@ -18,9 +19,11 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { followMoves, isEdited } from "./moved_sources.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import { countsText } from "./run_bundles.mjs";
 import "./help.mjs";
@@ -67,7 +70,12 @@ const linesOf = (bytes) => String(bytes).split("\n").filter(Boolean);
 function changedFiles() {
   return linesOf(git("diff", "--name-only", "--no-renames", "--diff-filter=MD", release, "test"))
     .filter((path) => path.endsWith(".test.ts"))
-    .filter((path) => SUITES.some((prefix) => path.startsWith(prefix)));
+    .filter((path) => SUITES.some((prefix) => path.startsWith(prefix)))
+    .filter(
+      (path) =>
+        !existsSync(path) ||
+        isEdited(String(git("show", `${release}:${path}`)), readFileSync(path, "utf8")),
+    );
 }
 
 function assemble(folder) {
@@ -86,6 +94,10 @@ function assemble(folder) {
   cpSync("node_modules", join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   symlinkSync(resolve(".git"), join(folder, ".git"));
   execFileSync("tar", ["x", "-C", folder], { input: git("archive", release, "test") });
+  for (const path of linesOf(git("ls-tree", "-r", "--name-only", release, "test"))) {
+    const copy = join(folder, path);
+    if (path.endsWith(".ts")) writeFileSync(copy, followMoves(readFileSync(copy, "utf8")));
+  }
   chmodSync(folder, 0o755); // some tests run commands as other users
 }
 

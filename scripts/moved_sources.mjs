@@ -1,0 +1,19 @@
+/**
+ * The tests of earlier releases import internals from src/, some of which have moved since. This
+ * rewrites their imports. Add a row when you move or rename something that they use.
+ */
+
+/** Replacements, oldest first. */
+const MOVES = [
+  ["src/common/semaphore.ts", "src/world/concurrency.ts"],
+  [/(?<=\{ forEachOf \} from "[./]+)src\/ufs\/attempts\.ts/g, "src/world/concurrency.ts"],
+  [/\bforEachOf\b/g, "forEachLimited"],
+];
+
+export const followMoves = (source) =>
+  MOVES.reduce((text, [from, to]) => text.replaceAll(from, to), source);
+
+const essenceOf = (source) => source.replace(/^import [^;]*;$|,(?=\s*[)\]}])|\s/gm, "");
+
+/** Whether a test differs from its earlier version in more than imports, moves and formatting. */
+export const isEdited = (earlier, source) => essenceOf(followMoves(earlier)) !== essenceOf(source);
