@@ -47,6 +47,14 @@ export async function mapLimited<T, R>(
   return results;
 }
 
+/** Lets `forEachLimited` end early without an error. */
+export function* takeUntil<T>(items: Iterable<T>, isOver: () => boolean): Generator<T> {
+  for (const item of items) {
+    if (isOver()) return;
+    yield item;
+  }
+}
+
 /** Runs one task at a time. A task never starts synchronously, and fails only its own caller. */
 export class Mutex {
   #tail: Promise<void> = Promise.resolve();

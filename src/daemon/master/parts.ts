@@ -23,10 +23,10 @@ import { PersistScheduler } from "../../master/leader/durability/persist_schedul
 import { LoginTokens } from "../../master/leader/login_tokens.ts";
 import { Proposer } from "../../master/leader/proposer.ts";
 import { Quotas } from "../../master/leader/quotas/quotas.ts";
+import { CopyScheduler } from "../../master/leader/replication/copy_scheduler.ts";
 import { LoadJobs } from "../../master/leader/replication/load_jobs.ts";
 import { ReplicationKeeper } from "../../master/leader/replication/replication_keeper.ts";
 import { NamespaceReplicationTargets } from "../../master/leader/replication/replication_targets.ts";
-import { WorkerSlots } from "../../master/leader/replication/worker_slots.ts";
 import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
 import {
   createFileSystemMaster,
@@ -118,10 +118,10 @@ function createCopies(
   state: MasterState,
   blocks: SoftBlockMaster,
   control: WorkerControlClient,
-  slots: WorkerSlots,
+  scheduler: CopyScheduler,
 ): ReplicationKeeper {
   const copies = new ReplicationKeeper({
-    ...{ blocks, control, world, slots },
+    ...{ blocks, control, world, scheduler },
     targets: new NamespaceReplicationTargets(state),
     options: {
       concurrencyMax: COPY_CONCURRENCY,
@@ -302,11 +302,11 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const blocks = createBlocks(context, namespace, journal, late, workerHealth);
   late.blocks = blocks;
   const persists = createPersists(context, namespace, blocks, control, workerHealth);
-  const slots = new WorkerSlots();
-  const copies = createCopies(context, state, blocks, control, slots);
+  const scheduler = new CopyScheduler(control);
+  const copies = createCopies(context, state, blocks, control, scheduler);
   late.copies = copies;
   const loadJobs = new LoadJobs({
-    ...{ blocks, control, world, slots, rows: store, fileSystem: namespace.fileSystem },
+    ...{ blocks, world, scheduler, rows: store, fileSystem: namespace.fileSystem },
     proposer: new Proposer(journal, state, world.clock),
     onEvent: telemetry.listen("loadJobs"),
   });

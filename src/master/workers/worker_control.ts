@@ -20,7 +20,8 @@ import type {
   PersistTask,
   WorkerControl,
 } from "../leader/durability/persist_task.ts";
-import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
+import type { CopyTask } from "../leader/replication/copy_scheduler.ts";
+import type { CopyControl } from "../leader/replication/replication_keeper.ts";
 import type { ProbeCalls, StorePlace } from "./health/probes.ts";
 import { resultOf, StagingCall } from "./staging_call.ts";
 

@@ -10,12 +10,14 @@
  * one host hands nothing over: its workers share their disks, and start and stop together.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import { ignoring } from "../../common/errors.ts";
 import { isPartialId } from "../../common/ids.ts";
 import { mark } from "../../common/marks.ts";
 import { byOwnership, placementIdOf } from "../../common/placement.ts";
 import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
+import { forEachLimited, takeUntil } from "../../world/concurrency.ts";
 import type { World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
 import { Idle, Pauses } from "../../world/waiting.ts";
@@ -161,24 +163,20 @@ export class Handover {
     if (bytesPerSecond === 0 || members.list.every(({ host }) => host === self().host)) return true;
     const turns = new Turns(this.#deps);
     const failed = new Set<Member>();
-    const blocks = store.entries();
+    const blocks = takeUntil(store.entries(), pass.isOver);
     const pace = { nextMs: 0, msPerByte: 1000 / (pass.share * bytesPerSecond) };
     let [blockCount, failedCount] = [0, 0];
-    const offerAll = async () => {
-      for (const block of blocks) {
-        await turns.pause();
-        if (pass.isOver()) return;
-        const target = isPartialId(block.id) ? undefined : pass.targetOf(block);
-        // A worker without a placement id is too old to take blocks over.
-        if (target?.placementId === undefined || !(await store.isStored(block))) continue;
-        if (!failed.has(target) && (await this.#offer(block, target, pass, pace))) blockCount++;
-        else if (block.isListed) {
-          failed.add(target);
-          failedCount++;
-        }
+    await forEachLimited(blocks, BLOCKS_AT_ONCE, async (block) => {
+      await turns.pause();
+      const target = pass.isOver() || isPartialId(block.id) ? undefined : pass.targetOf(block);
+      // A worker without a placement id is too old to take blocks over.
+      if (target?.placementId === undefined || !(await store.isStored(block))) return;
+      if (!failed.has(target) && (await this.#offer(block, target, pass, pace))) blockCount++;
+      else if (block.isListed) {
+        failed.add(target);
+        failedCount++;
       }
-    };
-    await Promise.all(Array.from({ length: BLOCKS_AT_ONCE }, offerAll));
+    });
     if (blockCount + failedCount > 0)
       onEvent({ kind: "blocksHandedOver", blockCount, failedCount });
     return failedCount === 0;

@@ -11,9 +11,8 @@ import { type LoadJob, loadJobRow } from "../../model/load_job.ts";
 import { ALICE, at, BOB, callBy, until } from "../../namespace/master_fixture.ts";
 import { Proposer } from "../proposer.ts";
 import { createMaster, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
 import { LoadJobs, type LoadRequest } from "./load_jobs.ts";
-import type { CopyTask } from "./replication_keeper.ts";
-import { WorkerSlots } from "./worker_slots.ts";
 
 const MIB = 2 ** 20;
 const PLAIN = { bytesPerSecond: null, isVerified: false, isPartialListing: false };
@@ -59,7 +58,7 @@ function setUp(master = createMaster(), hosts = ["w1", "w2"]) {
   const jobs = new LoadJobs({
     fileSystem: master.fileSystem,
     blocks: { workers: () => tool.workers, locationsOf },
-    control: {
+    scheduler: new CopyScheduler({
       async cacheBlock(worker, task, signal) {
         orders.push({ host: worker.host, task });
         await tool.fetch(worker.host, task, signal);
@@ -68,7 +67,7 @@ function setUp(master = createMaster(), hosts = ["w1", "w2"]) {
         const place = { workerId: id, workerAddress: worker, tierAlias: "MEM", mediumType: "MEM" };
         master.locations.set(task.blockId, [place]);
       },
-    },
+    }),
     rows: master.state.store,
     proposer: {
       async propose(principal, command) {
@@ -77,7 +76,6 @@ function setUp(master = createMaster(), hosts = ["w1", "w2"]) {
       },
     },
     world: master.world,
-    slots: new WorkerSlots(),
     onEvent: () => {},
   });
   jobs.start();

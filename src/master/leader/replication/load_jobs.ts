@@ -19,7 +19,7 @@ import { formatSize } from "../../../common/units.ts";
 import { preferHealthy } from "../../../common/worker_faults.ts";
 import type { KeyValueReader } from "../../../kv/kv.ts";
 import type { World } from "../../../world/ports.ts";
-import { Pauses } from "../../../world/waiting.ts";
+import { deferred, Pauses } from "../../../world/waiting.ts";
 import { loadJobs } from "../../commands/load_job.ts";
 import type { BlockMaster, Call, FileInfo, FileSystemMaster, WorkerInfo } from "../../model/api.ts";
 import {
@@ -33,8 +33,7 @@ import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
-import { type CopyControl, type CopyTask, capacityOf, freeOf } from "./replication_keeper.ts";
-import { LEFT_BY_LOAD_JOBS, type WorkerSlots } from "./worker_slots.ts";
+import { type CopyScheduler, type CopyTask, canHold } from "./copy_scheduler.ts";
 
 const JOBS_MAX = 100;
 /** Blocks of a job that are being fetched or wait for a retry. */
@@ -81,10 +80,8 @@ export type LoadJobEvent = {
 export type LoadJobsParts = {
   readonly fileSystem: Pick<FileSystemMaster, "getStatus" | "listStatus">;
   readonly blocks: Pick<BlockMaster, "workers" | "locationsOf">;
-  readonly control: Pick<CopyControl, "cacheBlock">;
   readonly rows: KeyValueReader;
-  /** Shared with everything else that makes workers fetch blocks. */
-  readonly slots: WorkerSlots;
+  readonly scheduler: CopyScheduler;
   readonly proposer: Pick<Proposer, "propose">;
   readonly world: Pick<World, "clock" | "timers">;
   readonly onEvent: (event: LoadJobEvent) => void;
@@ -98,10 +95,12 @@ type Run = {
   /** Woken when the job is aborted. */
   readonly pauses: Pauses;
   /** Mounts that are passed over, since a block has waited too long for one of their slots. */
-  readonly starved: Set<bigint | null>;
+  readonly starved: Set<bigint>;
   /** Whether the end of the job is journaled; if not, the next leader continues it. */
   ended: Promise<boolean>;
 };
+
+type Copy = { readonly worker: WorkerInfo; readonly done: Promise<void> };
 
 /** The reason of a job that a user stopped. */
 const STOPPED = new RockpoolError("CANCELLED", "The load job was stopped");
@@ -119,7 +118,7 @@ export class LoadJobs {
   constructor(parts: LoadJobsParts) {
     this.#parts = parts;
     this.#waiting = new Pauses(parts.world.timers);
-    parts.slots.onRelease(() => this.#waiting.wake(WOKEN_AT_ONCE));
+    parts.scheduler.onFreeSlot(() => this.#waiting.wake(WOKEN_AT_ONCE));
   }
 
   /** Called when this master becomes leader: continues unfinished jobs. */
@@ -375,56 +374,51 @@ export class LoadJobs {
         ...{ blockId, lengthBytes, offsetBytes: index * file.blockSizeBytes, source: null },
         ufs: { path: file.ufsPath, mountId: file.mountId },
       };
-      let isHanging = false;
-      await new Promise<void>((goOn) => {
-        const onHang = () => {
-          run.starved.add(mountOf(task));
-          isHanging = true;
-          goOn();
-        };
-        const slot = this.#takeSlot(run, task, new Set(), onHang);
-        const one = this.#loadBlock(run, task, slot)
-          .catch((error: unknown) => {
-            if (run.abort.signal.aborted) return;
-            if (!hasFailed) this.#countFailedFile(run, file.path, shortReason(error));
-            hasFailed = true;
-            this.#countFailedBlock(run, error);
-          })
-          .finally(() => {
-            run.starved.delete(mountOf(task));
-            loading.delete(one);
-          });
-        loading.add(one);
-        slot.then(() => goOn(), goOn); // the block has handled its failure
-      });
+      const started = deferred<boolean>();
+      const onHang = () => {
+        run.starved.add(file.mountId);
+        started.resolve(false);
+      };
+      const first = this.#startCopy(run, task, new Set(), onHang);
+      const one = this.#loadBlock(
+        run,
+        task,
+        first.finally(() => started.resolve(true)),
+      )
+        .catch((error: unknown) => {
+          if (run.abort.signal.aborted) return;
+          if (!hasFailed) this.#countFailedFile(run, file.path, shortReason(error));
+          hasFailed = true;
+          this.#countFailedBlock(run, error);
+        })
+        .finally(() => {
+          run.starved.delete(file.mountId);
+          loading.delete(one);
+        });
+      loading.add(one);
+      const isStarted = await started.promise;
       run.abort.signal.throwIfAborted();
-      if (isHanging) return false;
+      if (!isStarted) return false;
     }
     return true;
   }
 
   /** @throws the last error when all attempts failed */
-  async #loadBlock(run: Run, task: CopyTask, first: Promise<WorkerInfo>): Promise<void> {
-    const { signal } = run.abort;
+  async #loadBlock(run: Run, task: CopyTask, first: Promise<Copy>): Promise<void> {
     const { lengthBytes } = task;
     const tried = new Set<WorkerId>();
-    let slot = first;
     for (let attempt = 1; ; attempt++) {
-      const worker = await slot;
+      const { worker, done } = await (attempt === 1 ? first : this.#startCopy(run, task, tried));
       try {
-        await this.#parts.control.cacheBlock(worker.address, task, signal);
-        this.#count(run, { bytesLoaded: run.job.counts.bytesLoaded + lengthBytes });
-        return;
+        await done;
+        return this.#count(run, { bytesLoaded: run.job.counts.bytesLoaded + lengthBytes });
       } catch (error) {
-        signal.throwIfAborted();
+        run.abort.signal.throwIfAborted();
         if (attempt === ATTEMPTS_MAX) throw error;
-      } finally {
-        this.#parts.slots.release(worker.id, mountOf(task));
       }
       tried.add(worker.id);
-      if (this.#takers(lengthBytes).every(({ id }) => tried.has(id)))
+      if (this.#candidates(lengthBytes).every(({ id }) => tried.has(id)))
         await run.pauses.wait(RETRY_MS * attempt);
-      slot = this.#takeSlot(run, task, tried);
     }
   }
 
@@ -455,59 +449,46 @@ export class LoadJobs {
     this.#waiting.wake();
   }
 
-  #takers(lengthBytes: number): readonly WorkerInfo[] {
-    const able = this.#parts.blocks
-      .workers()
-      .filter((one) => one.isLive && !one.isDecommissioned && capacityOf(one) >= lengthBytes);
+  #candidates(lengthBytes: number): readonly WorkerInfo[] {
+    const able = this.#parts.blocks.workers().filter((one) => canHold(one, lengthBytes));
     return preferHealthy(preferResponsive(able));
   }
 
   /**
-   * Takes a free slot of a worker. Prefers workers that have not tried the block yet, then those
-   * with the fewest requests. Waits while there is no worker.
+   * Starts a copy once a worker has a free slot. Prefers workers that have not tried the block.
    * @param onHang called while it waits for a store that hangs
    * @throws RockpoolError RESOURCE_EXHAUSTED when the block is too large for all workers
    */
-  async #takeSlot(
+  async #startCopy(
     run: Run,
     task: CopyTask,
     tried: ReadonlySet<WorkerId>,
     onHang: () => void = () => {},
-  ): Promise<WorkerInfo> {
-    const { slots } = this.#parts;
+  ): Promise<Copy> {
+    const { scheduler } = this.#parts;
     const { lengthBytes } = task;
-    const mountId = mountOf(task);
     const notBeforeMs = ({ id }: WorkerInfo) => run.notBeforeMs.get(id) ?? 0;
     for (let fullSinceMs = Infinity; ; ) {
       run.abort.signal.throwIfAborted();
-      const takers = this.#takers(lengthBytes);
-      if (takers.length === 0 && this.#takers(0).length > 0)
+      const candidates = this.#candidates(lengthBytes);
+      if (candidates.length === 0 && this.#candidates(0).length > 0)
         throw new RockpoolError(
           "RESOURCE_EXHAUSTED",
           `No worker has room for a block of ${lengthBytes} bytes`,
         );
-      const others = takers.filter(({ id }) => !tried.has(id));
-      const free = (others.length > 0 ? others : takers).filter(({ id }) =>
-        slots.hasFree(id, mountId, LEFT_BY_LOAD_JOBS),
-      );
+      const others = candidates.filter(({ id }) => !tried.has(id));
+      const free = scheduler.available(others.length > 0 ? others : candidates, task, "load");
       const nowMs = this.#parts.world.clock.monotonicMs();
-      const [worker] = free
-        .filter((one) => notBeforeMs(one) <= nowMs)
-        .sort(
-          (one, other) =>
-            slots.takenAt(one.id, mountId) - slots.takenAt(other.id, mountId) ||
-            freeOf(other) - freeOf(one),
-        );
+      const worker = free.find((one) => notBeforeMs(one) <= nowMs);
       if (worker !== undefined) {
-        slots.take(worker.id, mountId);
         const { bytesPerSecond } = run.job;
         if (bytesPerSecond !== null)
           run.notBeforeMs.set(worker.id, nowMs + (1000 * lengthBytes) / bytesPerSecond);
-        return worker;
+        return { worker, done: scheduler.copy(worker, task, run.abort.signal) };
       }
       const dueInMs = free.map((one) => notBeforeMs(one) - nowMs);
       await this.#waiting.wait(Math.min(PAUSE_MS, ...dueInMs));
-      const isFull = takers.length > 0 && free.length === 0;
+      const isFull = candidates.length > 0 && free.length === 0;
       fullSinceMs = isFull ? Math.min(fullSinceMs, nowMs) : Infinity;
       if (nowMs - fullSinceMs >= SLOT_WAIT_MAX_MS) onHang();
     }
@@ -524,10 +505,6 @@ async function* tolerateGaps<T>(
     if (!namesOmissions(error)) throw error;
     onIncomplete(error);
   }
-}
-
-function mountOf({ ufs }: CopyTask): bigint | null {
-  return ufs?.mountId ?? null;
 }
 
 function shortReason(error: unknown): string {

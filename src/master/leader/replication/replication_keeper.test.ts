@@ -12,15 +12,14 @@ import {
 } from "../../../common/ids.ts";
 import { FakeTime } from "../../../world/time_fixture.ts";
 import type { BlockLocation, WorkerInfo } from "../../model/api.ts";
+import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
 import {
   type CopyControl,
   type CopyEvent,
-  type CopyTask,
   ReplicationKeeper,
   type ReplicationTarget,
   type ReplicationTargets,
 } from "./replication_keeper.ts";
-import { WorkerSlots } from "./worker_slots.ts";
 
 const BLOCK_BYTES = 100;
 const CHECK_MS = 60_000;
@@ -93,7 +92,7 @@ class Scene implements CopyControl, ReplicationTargets {
         locationsOf: (blockId) => this.locationsOf(blockId),
       },
       world: { clock: this.time.clock, timers: this.time },
-      slots: new WorkerSlots(),
+      scheduler: new CopyScheduler(this),
       options: { concurrencyMax: 8, perWorkerMax: 2, checkIntervalMs: CHECK_MS, ...limits },
       onEvent: (event) => this.events.push(event),
     });

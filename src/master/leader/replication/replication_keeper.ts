@@ -28,14 +28,15 @@ import type { Timer, World } from "../../../world/ports.ts";
 import type { BlockLocation, BlockMaster, WorkerInfo } from "../../model/api.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
-import { LEFT_BY_REPLICATION, type WorkerSlots } from "./worker_slots.ts";
+import {
+  type CacheControl,
+  type CopyScheduler,
+  type CopyTask,
+  canHold,
+  freeOf,
+} from "./copy_scheduler.ts";
 
-type Block = {
-  readonly blockId: BlockId;
-  readonly lengthBytes: number;
-  /** Offset of the block in its file. */
-  readonly offsetBytes: number;
-};
+type Block = Omit<CopyTask, "source" | "ufs">;
 
 /** The wanted copies of a complete file. */
 export type ReplicationTarget = {
@@ -45,8 +46,7 @@ export type ReplicationTarget = {
   /** The storage media for the copies; empty for any. */
   readonly media: readonly string[];
   readonly blocks: readonly Block[];
-  /** Location of a persisted file in the under store; null when only workers have the file. */
-  readonly ufs: { readonly path: string; readonly mountId: bigint } | null;
+  readonly ufs: CopyTask["ufs"];
 };
 
 /** Reads the targets from the namespace. */
@@ -65,19 +65,8 @@ export interface ReplicationTargets {
   targetsOf(fileId: InodeId): ReplicationTarget | null;
 }
 
-export type CopyTask = Block & {
-  /** A worker that has the block; null: read it from the under store. */
-  readonly source: WorkerNetAddress | null;
-  readonly ufs: ReplicationTarget["ufs"];
-};
-
-/**
- * Both methods reject when the worker fails or is lost, and when `signal` aborts; they never stay
- * pending for ever.
- */
-export interface CopyControl {
-  /** Resolves when the worker has the block. */
-  cacheBlock(worker: WorkerNetAddress, task: CopyTask, signal: AbortSignal): Promise<void>;
+/** All methods reject when the worker fails or is lost, and when `signal` aborts. */
+export interface CopyControl extends CacheControl {
   /**
    * Resolves when the worker has deleted the block; it refuses while a client reads it.
    * @param keeper a worker that must still have the block; null: the under store has it
@@ -119,10 +108,10 @@ export type CopyKeeperOptions = {
 };
 
 /** A restarted worker has reported its blocks within this time. */
-const PATIENCE_MS = 30_000;
+const GRACE_MS = 30_000;
 const RETRY = { minMs: 1000, maxMs: 10 * 60_000 };
 /** Blocks checked without a pause, some ten microseconds each, and the length of the pause. */
-const LOOKS_PER_GO = 200;
+const CHECKS_PER_SLICE = 200;
 const PAUSE_MS = 20;
 /** Pause when no worker can take an order; the end of an order triggers the next check at once. */
 const BUSY_MS = 1000;
@@ -130,7 +119,7 @@ const PAGE = 100;
 /** Maximum number of files to check; the survey waits while there are as many. */
 const FILES_MAX = 10_000;
 /** How long other workers are preferred to one that failed. */
-const DOUBT_MS = 60_000;
+const AVOIDED_MS = 60_000;
 
 type Order = { readonly worker: WorkerInfo; readonly blockId: BlockId } & (
   | { readonly kind: "copy"; readonly from: WorkerId | null; readonly task: CopyTask }
@@ -142,7 +131,6 @@ type Order = { readonly worker: WorkerInfo; readonly blockId: BlockId } & (
   | { readonly kind: "move"; readonly lengthBytes: number; readonly medium: string }
 );
 const EVENTS = { copy: "copyMade", drop: "copyDropped", move: "copyMoved" } as const;
-type CopyOrder = Extract<Order, { readonly kind: "copy" }>;
 type Step = Order | "looked" | "busy";
 type Running = { readonly order: Order; readonly fileId: InodeId; readonly abort: AbortController };
 type Steps = Generator<Step, void, undefined>;
@@ -152,8 +140,7 @@ type Parts = {
   readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
   readonly control: CopyControl;
   readonly world: Pick<World, "clock" | "timers">;
-  /** Shared with everything else that makes workers fetch blocks. */
-  readonly slots: WorkerSlots;
+  readonly scheduler: CopyScheduler;
   readonly options: CopyKeeperOptions;
   readonly onEvent: (event: CopyEvent) => void;
 };
@@ -165,7 +152,7 @@ export class ReplicationKeeper {
   #workers: ReadonlyMap<WorkerId, WorkerInfo> = new Map();
   readonly #running = new Set<Running>();
   /** Workers that failed recently, with the time until which others are preferred. */
-  readonly #doubts = new Map<WorkerId, number>();
+  readonly #avoidedUntilMs = new Map<WorkerId, number>();
   /** Files to check. */
   readonly #files = new Map<InodeId, { looks: number; dueMs: number }>();
   /** The file that `#work` is checking. */
@@ -210,7 +197,7 @@ export class ReplicationKeeper {
     const running = [...this.#running];
     this.#running.clear();
     this.#files.clear();
-    this.#doubts.clear();
+    this.#avoidedUntilMs.clear();
     this.#work = null;
     this.#survey = null;
     this.#isHurried = false;
@@ -254,7 +241,7 @@ export class ReplicationKeeper {
     this.#isPrepared ||= this.#parts.targets.prepare();
     this.#work ??= this.#dueWork();
     let step: Step | null = "looked";
-    for (let looks = 0; looks < LOOKS_PER_GO && step !== null && step !== "busy"; looks++) {
+    for (let looks = 0; looks < CHECKS_PER_SLICE && step !== null && step !== "busy"; looks++) {
       step = this.#step();
       if (step !== null && typeof step === "object") this.#start(step);
     }
@@ -269,7 +256,7 @@ export class ReplicationKeeper {
     this.#work = null;
     if (this.#survey === null) {
       if (!this.#isPrepared || this.#surveyAtMs > this.#nowMs) return null;
-      this.#survey = this.#surveyAll(this.#isHurried ? 0 : PATIENCE_MS);
+      this.#survey = this.#surveyAll(this.#isHurried ? 0 : GRACE_MS);
       this.#isHurried = false;
     }
     const surveyed = this.#survey.next();
@@ -293,8 +280,8 @@ export class ReplicationKeeper {
   }
 
   /** Finds files with too few or too many copies, and schedules their checks. */
-  *#surveyAll(patienceMs: number): Steps {
-    const dueIn = Math.min(patienceMs, this.#parts.options.checkIntervalMs);
+  *#surveyAll(graceMs: number): Steps {
+    const dueIn = Math.min(graceMs, this.#parts.options.checkIntervalMs);
     let after: InodeId | null = null;
     for (;;) {
       const fileIds: readonly InodeId[] = this.#parts.targets.fileIds(after, PAGE);
@@ -385,7 +372,7 @@ export class ReplicationKeeper {
       const others = [...staying.map((one) => one.workerAddress), ...coming.map(addressOf)];
       for (const { worker } of orders) holders.add(worker.id);
       const able = [...this.#workers.values()].filter(
-        (worker) => !holders.has(worker.id) && capacityOf(worker) >= block.lengthBytes,
+        (worker) => !holders.has(worker.id) && canHold(worker, block.lengthBytes),
       );
       if (able.length === 0) return null;
       const hosts = new Set(others.map(({ host }) => host));
@@ -425,25 +412,18 @@ export class ReplicationKeeper {
     hosts: ReadonlySet<string>,
   ): WorkerInfo | null {
     if (this.#running.size >= this.#parts.options.concurrencyMax) return null;
-    const mountId = ufs?.mountId ?? null;
+    const { scheduler, options } = this.#parts;
     const nowMs = this.#nowMs;
-    const costsOf = (worker: WorkerInfo) => [
-      (this.#doubts.get(worker.id) ?? 0) > nowMs ? 1 : 0,
-      hosts.has(worker.address.host) ? 1 : 0,
-      // A worker without free space must evict other blocks first.
-      freeOf(worker) < lengthBytes ? 1 : 0,
-      this.#parts.slots.takenAt(worker.id, mountId),
-      -freeOf(worker),
-    ];
-    const [best] = able
-      .filter(
-        ({ id }) =>
-          this.#copiesTo(id) < this.#parts.options.perWorkerMax &&
-          this.#parts.slots.hasFree(id, mountId, LEFT_BY_REPLICATION),
-      )
-      .map((worker) => ({ worker, costs: costsOf(worker) }))
-      .sort((a, b) => compareCosts(a.costs, b.costs));
-    return best?.worker ?? null;
+    // Each penalty outweighs the later ones. A worker without free space must evict first.
+    const penaltyOf = (worker: WorkerInfo) =>
+      ((this.#avoidedUntilMs.get(worker.id) ?? 0) > nowMs ? 4 : 0) +
+      (hosts.has(worker.address.host) ? 2 : 0) +
+      (freeOf(worker) < lengthBytes ? 1 : 0);
+    const [best = null] = scheduler
+      .available(able, { ufs }, "replication")
+      .filter(({ id }) => this.#copiesTo(id) < options.perWorkerMax)
+      .sort((one, other) => penaltyOf(one) - penaltyOf(other));
+    return best;
   }
 
   #copyOrder(
@@ -501,48 +481,22 @@ export class ReplicationKeeper {
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       if (leading.aborted) return;
-      this.#doubts.set(worker.id, this.#nowMs + DOUBT_MS);
+      this.#avoidedUntilMs.set(worker.id, this.#nowMs + AVOIDED_MS);
       this.#parts.onEvent({ kind: "copyFailed", blockId, host, reason: messageOf(error) });
     }
     this.#running.delete(run);
     this.#pump();
   }
 
-  async #carryOut(order: Order, signal: AbortSignal): Promise<void> {
+  #carryOut(order: Order, signal: AbortSignal): Promise<void> {
+    const { scheduler, control } = this.#parts;
     const { address } = order.worker;
-    if (order.kind === "copy") await this.#copy(order, signal);
-    else if (order.kind === "drop")
-      await this.#parts.control.dropCopy(address, order, order.keeper, signal);
-    else await this.#parts.control.moveBlock(address, order, order.medium, signal);
-  }
-
-  async #copy({ worker, task }: CopyOrder, signal: AbortSignal): Promise<void> {
-    const mountId = task.ufs?.mountId ?? null;
-    this.#parts.slots.take(worker.id, mountId);
-    try {
-      await this.#parts.control.cacheBlock(worker.address, task, signal);
-    } finally {
-      this.#parts.slots.release(worker.id, mountId);
-    }
+    if (order.kind === "copy") return scheduler.copy(order.worker, order.task, signal);
+    if (order.kind === "drop") return control.dropCopy(address, order, order.keeper, signal);
+    return control.moveBlock(address, order, order.medium, signal);
   }
 }
 
 function addressOf({ worker }: Order): WorkerNetAddress {
   return worker.address;
-}
-
-export function capacityOf({ tiers }: WorkerInfo): number {
-  return tiers.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0);
-}
-
-export function freeOf({ tiers }: WorkerInfo): number {
-  return tiers.reduce((sum, { capacityBytes, usedBytes }) => sum + capacityBytes - usedBytes, 0);
-}
-
-function compareCosts(one: readonly number[], other: readonly number[]): number {
-  for (const [at, cost] of one.entries()) {
-    const difference = cost - (other[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
 }
