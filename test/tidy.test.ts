@@ -165,11 +165,11 @@ test("every file of src/ keeps the layout and the purity rules", () => {
   assert.deepEqual(sources().flatMap(problems), []);
 });
 
-test("client, mount, store drivers and the masters' logic have no import cycles", () => {
-  const checked = /^src\/(client|fuse|ufs\/\w+|master\/(model|commands|leader|namespace))\//;
+test("no file of src/ is in an import cycle, not even by types", () => {
+  const checked = /^src\/(?!local|worker\/streams)/;
   const imports = new Map<string, string[]>();
   for (const { path, lines } of sources().filter((source) => checked.test(source.path))) {
-    const targets = lines.flatMap((line) => /from "(\.[^"]+)"/.exec(line)?.[1] ?? []);
+    const targets = lines.flatMap((line) => /(?:from |import\()"(\.[^"]+)"/.exec(line)?.[1] ?? []);
     imports.set(
       path,
       targets.map((target) => posix.join(posix.dirname(path), target)),

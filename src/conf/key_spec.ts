@@ -251,3 +251,9 @@ export const BUFFER_MEMORY: ValueType<number> = {
     return bytes !== null && bytes >= 4 * 1024 * 1024 ? bytes : null;
   },
 };
+
+/** The part of a `Configuration` that reads declared properties. */
+export interface KeyReader {
+  get<T>(spec: KeySpec<T>): T;
+  isSet(spec: KeySpec<unknown>): boolean;
+}

@@ -2,8 +2,16 @@
  * Properties of `rockpool mount`, which shows the cluster as a folder of this host.
  * @module
  */
-import type { Configuration } from "./configuration.ts";
-import { BOOLEAN, DATASIZE, DURATION, keySpec, LIST, LOCATION, STRING } from "./key_spec.ts";
+import {
+  BOOLEAN,
+  DATASIZE,
+  DURATION,
+  type KeyReader,
+  keySpec,
+  LIST,
+  LOCATION,
+  STRING,
+} from "./key_spec.ts";
 
 export const MountKeys = {
   mountPoint: keySpec("alluxio.fuse.mount.point", LOCATION, "/mnt/alluxio-fuse", {
@@ -69,7 +77,7 @@ export const MountKeys = {
 } as const;
 
 /** Rockpool's own property counts before the options of Alluxio's. */
-export function isMountReadOnly(configuration: Configuration): boolean {
+export function isMountReadOnly(configuration: KeyReader): boolean {
   return configuration.isSet(MountKeys.isReadOnly)
     ? configuration.get(MountKeys.isReadOnly)
     : configuration.get(MountKeys.options).includes("ro");

@@ -6,8 +6,7 @@
  */
 
 import { CommonKeys } from "./common_keys.ts";
-import type { Configuration } from "./configuration.ts";
-import { BOOLEAN, keySpec, LOCATION, STRING, unsetKeySpec } from "./key_spec.ts";
+import { BOOLEAN, type KeyReader, keySpec, LOCATION, STRING, unsetKeySpec } from "./key_spec.ts";
 
 export const SecurityKeys = {
   tlsEnabled: keySpec("alluxio.network.tls.enabled", BOOLEAN, "false", {
@@ -42,28 +41,28 @@ export const SecurityKeys = {
 } as const;
 
 /** Whether users must prove their names. Accounts of a daemon's own host are then no exception. */
-export function areLoginsRequired(configuration: Configuration): boolean {
+export function areLoginsRequired(configuration: KeyReader): boolean {
   return configuration.get(CommonKeys.authenticationType) === "CUSTOM";
 }
 
-export function doWorkersCheckUsers(configuration: Configuration): boolean {
+export function doWorkersCheckUsers(configuration: KeyReader): boolean {
   return configuration.get(SecurityKeys.workerPermissions) ?? areLoginsRequired(configuration);
 }
 
 /** Folder of the certificates for outgoing connections; undefined: they are not encrypted. */
-export function dialTls(configuration: Configuration): string | undefined {
+export function dialTls(configuration: KeyReader): string | undefined {
   const isOn = configuration.get(SecurityKeys.tlsEnabled);
   return isOn ? configuration.get(SecurityKeys.securityDir) : undefined;
 }
 
 /** How commands get into web ports. */
-export function webAccess(configuration: Configuration) {
+export function webAccess(configuration: KeyReader) {
   const token = configuration.get(SecurityKeys.loginToken) ?? undefined;
   return { tls: dialTls(configuration), token };
 }
 
 /** How the ports of a daemon take connections. Where there are certificates, all take TLS. */
-export function serverTls(configuration: Configuration) {
+export function serverTls(configuration: KeyReader) {
   const isOn = configuration.get(SecurityKeys.tlsEnabled);
   return {
     folder: configuration.get(SecurityKeys.securityDir),

@@ -3,14 +3,8 @@ import { test } from "node:test";
 import { InvariantError } from "../common/invariant.ts";
 import { RaftCore } from "./core.ts";
 import type { RaftConfig } from "./messages.ts";
-import {
-  Cluster,
-  MemoryStorage,
-  memberId,
-  membershipOf,
-  SeededRandom,
-  TEST_CONFIG,
-} from "./testing.ts";
+import { Cluster, memberId, membershipOf, SeededRandom, TEST_CONFIG } from "./testing.ts";
+import { MemoryStorage } from "./testing_node.ts";
 
 test("a cluster of three elects a leader, writes and reads", () => {
   const cluster = new Cluster({ voters: 3 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cluster, memberId, TEST_CONFIG, type TestNode } from "./testing.ts";
+import { Cluster, memberId, TEST_CONFIG } from "./testing.ts";
+import type { TestNode } from "./testing_node.ts";
 
 const { electionTicksMax, heartbeatTicks } = TEST_CONFIG;
 

@@ -6,7 +6,7 @@ import { InvariantError } from "../common/invariant.ts";
 import { RaftLog } from "./log.ts";
 import { NOBODY } from "./membership.ts";
 import type { Entry } from "./messages.ts";
-import { MemoryStorage } from "./testing.ts";
+import { MemoryStorage } from "./testing_node.ts";
 
 const ALL = { countMax: 1000, bytesMax: 1_000_000 };
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MembershipChange, Message } from "./messages.ts";
-import { Cluster, memberId, membershipOf, TEST_CONFIG, type TestNode } from "./testing.ts";
+import { Cluster, memberId, membershipOf, TEST_CONFIG } from "./testing.ts";
+import type { TestNode } from "./testing_node.ts";
 
 const { electionTicksMax, heartbeatTicks } = TEST_CONFIG;
 

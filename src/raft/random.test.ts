@@ -6,13 +6,15 @@
  * faults, so that some runs test combinations of only a few. `ROCKPOOL_RAFT_SEED=17` runs one seed,
  * `ROCKPOOL_RAFT_SEEDS=5000` that many.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../common/ids.ts";
 import { changeMembership } from "./membership.ts";
 import type { Membership, MembershipChange, Message } from "./messages.ts";
 import { quorumSize } from "./quorum.ts";
-import { Cluster, SeededRandom, TEST_CONFIG, type TestNode } from "./testing.ts";
+import { Cluster, SeededRandom, TEST_CONFIG } from "./testing.ts";
+import type { TestNode } from "./testing_node.ts";
 
 const SEEDS = Number(process.env["ROCKPOOL_RAFT_SEEDS"] ?? 300);
 const ONLY_SEED = process.env["ROCKPOOL_RAFT_SEED"];

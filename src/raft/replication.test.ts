@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId, Term } from "../common/ids.ts";
 import type { Entry, Message } from "./messages.ts";
-import { Cluster, memberId, TEST_CONFIG, type TestNode } from "./testing.ts";
+import { Cluster, memberId, TEST_CONFIG } from "./testing.ts";
+import type { TestNode } from "./testing_node.ts";
 
 type Append = Extract<Message, { readonly kind: "appendEntries" }>;
 

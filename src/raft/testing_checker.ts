@@ -4,10 +4,11 @@
  * the cores' internal state.
  * @module
  */
+
 import type { LogIndex, MemberId, Term } from "../common/ids.ts";
 import { decodeMembership } from "./membership.ts";
 import type { Entry, Membership, MembershipAt, Message, Ready, Snapshot } from "./messages.ts";
-import type { TestNode } from "./testing.ts";
+import type { TestNode } from "./testing_node.ts";
 
 export class CheckError extends Error {
   override readonly name = "CheckError";

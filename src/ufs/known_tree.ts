@@ -11,19 +11,8 @@
  */
 
 import { setImmediate as pause } from "node:timers/promises";
-import { isDisposable, type UfsConfirming } from "./under_file_system.ts";
+import { isDisposable, type KnownDirectory } from "./under_file_system.ts";
 import type { DeleteCondition } from "./version.ts";
-
-/**
- * The content of a store's directory that the namespace knows. `confirm` is called of the topmost
- * one, before each removal.
- */
-export interface KnownDirectory extends UfsConfirming {
-  /** The known child of this name; null when there is none. */
-  child(name: string): KnownDirectory | "file" | null;
-  /** For the delete of a known file. Left out: every version is known. */
-  readonly conditionOf?: ((name: string) => DeleteCondition) | undefined;
-}
 
 export type TreeEntry = {
   readonly name: string;

@@ -15,10 +15,17 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import type { StagingWriter } from "../common/staging.ts";
 import { MetricType } from "../proto/gen/common.ts";
 import type { Clock } from "../world/ports.ts";
-import type { Headers, Objects, Paging } from "./capabilities.ts";
 import { isFinal } from "./store_error.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
-import type { UfsReader, UfsTree, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
+import type {
+  Headers,
+  Objects,
+  Paging,
+  UfsReader,
+  UfsTree,
+  UfsWriter,
+  UnderFileSystem,
+} from "./under_file_system.ts";
 
 /** A look-up or read without an answer counts as one error for each such period. */
 export const STALL_MS = 10_000;

@@ -6,9 +6,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
-import type { KnownDirectory } from "./known_tree.ts";
 import { isFinal } from "./store_error.ts";
 import {
+  type KnownDirectory,
   overflowName,
   TEMPORARY_PREFIX,
   type UfsReplacing,

@@ -21,6 +21,7 @@
  *   heard.
  * @module
  */
+
 import { RaftCore } from "../../src/raft/core.ts";
 import { NOBODY } from "../../src/raft/membership.ts";
 import type {
@@ -33,7 +34,8 @@ import type {
   RaftConfig,
   Ready,
 } from "../../src/raft/messages.ts";
-import { MemoryStorage, memberId, membershipOf } from "../../src/raft/testing.ts";
+import { memberId, membershipOf } from "../../src/raft/testing.ts";
+import { MemoryStorage } from "../../src/raft/testing_node.ts";
 import type { Random } from "../../src/world/ports.ts";
 import { entryText, type Facts, factsOf, messageText, noFacts } from "./etcd_words.ts";
 

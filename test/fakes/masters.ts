@@ -2,6 +2,7 @@
  * Masters with real services on a real port. They record all calls, and return what the test sets.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../src/common/errors.ts";
 import type { BlockId, InodeId, WorkerId } from "../../src/common/ids.ts";
 import { type Path, parsePath } from "../../src/common/path.ts";
@@ -15,8 +16,11 @@ import type {
 } from "../../src/master/model/api.ts";
 import { ConfigReports } from "../../src/master/services/config_reports.ts";
 import type { ConfigurationPort } from "../../src/master/services/configuration_port.ts";
-import type { JournalPort, QuorumMember } from "../../src/master/services/journal.ts";
-import type { MasterServicePorts } from "../../src/master/services/ports.ts";
+import type {
+  JournalPort,
+  MasterServicePorts,
+  QuorumMember,
+} from "../../src/master/services/ports.ts";
 import { masterServices } from "../../src/master/services/services.ts";
 import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
 import { GrpcServer } from "../../src/rpc/grpc_server.ts";

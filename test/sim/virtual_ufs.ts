@@ -5,9 +5,9 @@
  */
 
 import { RockpoolError } from "../../src/common/errors.ts";
-import type { Capabilities } from "../../src/ufs/capabilities.ts";
-import type { KnownDirectory } from "../../src/ufs/known_tree.ts";
 import {
+  type Capabilities,
+  type KnownDirectory,
   othersStay,
   type UfsCreateOptions,
   type UfsMoving,

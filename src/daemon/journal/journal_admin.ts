@@ -5,6 +5,7 @@
  * folder, so that one from before this process counts too.
  * @module
  */
+
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
@@ -12,7 +13,8 @@ import { MasterKeys } from "../../conf/master_keys.ts";
 import type { JournalEvent } from "../../journal/api/journal_protocol.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import { configurationDigest } from "../../launch/configuration_digest.ts";
-import { type JournalPort, memberAt, type QuorumMember } from "../../master/services/journal.ts";
+import { memberAt } from "../../master/services/journal.ts";
+import type { JournalPort, QuorumMember } from "../../master/services/ports.ts";
 import type { RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
 import { percentile, type TimerReading } from "../../telemetry/timer.ts";
 import type { Timer } from "../../world/ports.ts";

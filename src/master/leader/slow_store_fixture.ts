@@ -6,8 +6,8 @@
 
 import { posix } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
-import type { Capabilities } from "../../ufs/capabilities.ts";
 import {
+  type Capabilities,
   nameTaken,
   othersStay,
   TEMPORARY_PREFIX,

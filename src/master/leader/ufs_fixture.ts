@@ -10,13 +10,14 @@ import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { isRockpoolError, type StatusName } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
-import type { Capabilities, RootFolder } from "../../ufs/capabilities.ts";
-import type { KnownDirectory } from "../../ufs/known_tree.ts";
 import { Accounts } from "../../ufs/local/accounts.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type {
+  Capabilities,
+  KnownDirectory,
+  RootFolder,
   UfsCreateOptions,
   UfsMoving,
   UfsRemoval,

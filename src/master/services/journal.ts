@@ -19,33 +19,16 @@ import {
   NodeState,
   QuorumServerState,
 } from "../../proto/gen/journal_master.ts";
-import { JournalAdmin, type RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
+import { JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
-import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
-
-export type QuorumMember = {
-  /** host:port of the member's journal. */
-  readonly address: string;
-  readonly isSelf: boolean;
-  readonly isLeader: boolean;
-  readonly isVoter: boolean;
-  readonly isAvailable: boolean;
-};
-
-/** Operations on the journal for administrators. */
-export interface JournalPort {
-  members(): readonly QuorumMember[];
-  report(): Promise<RaftReportInit>;
-  /** Resolves when that member is seen to lead. */
-  transferTo(address: string): Promise<void>;
-  addMember(address: string, timeoutMs: number): Promise<void>;
-  removeMember(address: string): Promise<void>;
-  /**
-   * Makes a checkpoint.
-   * @returns the host that made it
-   */
-  checkpoint(): Promise<string>;
-}
+import {
+  type JournalPort,
+  leaderChange,
+  leaderUnary,
+  type MasterServicePorts,
+  type QuorumMember,
+  requireSuperuser,
+} from "./ports.ts";
 
 const TRANSFERS_KEPT = 16;
 /** As long as Alluxio's command waits for an election. */

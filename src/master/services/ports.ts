@@ -8,6 +8,7 @@ import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { InodeId, WorkerId } from "../../common/ids.ts";
 import type { FileSystemMasterCommonPOptions } from "../../proto/gen/file_system_master.ts";
 import type { FileUsage } from "../../proto/gen/file_usage.ts";
+import type { RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
 import {
   type CallContext,
   type Caller,
@@ -36,8 +37,31 @@ import type { WorkerMetrics } from "../workers/worker_metrics.ts";
 import { operationTimes } from "./call_watch.ts";
 import type { ConfigurationPort } from "./configuration_port.ts";
 import { explainedByGuard, guardFromWire } from "./guards.ts";
-import type { JournalPort } from "./journal.ts";
 import { operationIdFromWire, seenFromWire } from "./wire_codec.ts";
+
+export type QuorumMember = {
+  /** host:port of the member's journal. */
+  readonly address: string;
+  readonly isSelf: boolean;
+  readonly isLeader: boolean;
+  readonly isVoter: boolean;
+  readonly isAvailable: boolean;
+};
+
+/** Operations on the journal for administrators. */
+export interface JournalPort {
+  members(): readonly QuorumMember[];
+  report(): Promise<RaftReportInit>;
+  /** Resolves when that member is seen to lead. */
+  transferTo(address: string): Promise<void>;
+  addMember(address: string, timeoutMs: number): Promise<void>;
+  removeMember(address: string): Promise<void>;
+  /**
+   * Makes a checkpoint.
+   * @returns the host that made it
+   */
+  checkpoint(): Promise<string>;
+}
 
 export type MasterAddress = {
   readonly host: string;

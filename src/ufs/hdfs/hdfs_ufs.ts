@@ -18,20 +18,15 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { backgroundTimers } from "../../world/node_world.ts";
 import { sleep } from "../../world/waiting.ts";
 import { pauseAfter } from "../attempts.ts";
-import type { Capabilities } from "../capabilities.ts";
 import { checkedReplace } from "../checked_replace.ts";
-import {
-  findUnknownIn,
-  type KnownDirectory,
-  removeKnownIn,
-  type TreeEntry,
-  type TreeStore,
-} from "../known_tree.ts";
+import { findUnknownIn, removeKnownIn, type TreeEntry, type TreeStore } from "../known_tree.ts";
 import { KnownDisks } from "../local/known_disks.ts";
 import {
+  type Capabilities,
   type Confirm,
   directoryStays,
   joinPieces,
+  type KnownDirectory,
   nameTaken,
   othersStay,
   rootStays,

@@ -21,20 +21,16 @@ import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/pro
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { SharedCalls } from "../../world/shared_calls.ts";
-import type { Capabilities } from "../capabilities.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { ExactFolders } from "../exact_folders.ts";
-import {
-  findUnknownIn,
-  type KnownDirectory,
-  removeKnownIn,
-  type TreeStore,
-} from "../known_tree.ts";
+import { findUnknownIn, removeKnownIn, type TreeStore } from "../known_tree.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { TemporaryNotes } from "../temporary_files.ts";
 import {
+  type Capabilities,
   directoryStays,
   joinPieces,
+  type KnownDirectory,
   nameTaken,
   othersStay,
   rootStays,

@@ -3,6 +3,7 @@
  * showing them costs no request.
  * @module
  */
+
 import { typeByExtension } from "../../common/media_types.ts";
 import {
   forNewContent,
@@ -15,7 +16,7 @@ import {
 } from "../../common/object_headers.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { HeaderCache } from "../../world/header_cache.ts";
-import type { Headers, ObjectVersion } from "../capabilities.ts";
+import type { Headers, ObjectVersion } from "../under_file_system.ts";
 import type { S3Bucket } from "./s3_client.ts";
 import { etagsIn, type Look } from "./s3_copy_notes.ts";
 import { kmsHeadersOf } from "./s3_encryption.ts";

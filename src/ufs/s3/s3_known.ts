@@ -6,8 +6,7 @@
  * @module
  */
 
-import type { KnownDirectory } from "../known_tree.ts";
-import { isDisposable } from "../under_file_system.ts";
+import { isDisposable, type KnownDirectory } from "../under_file_system.ts";
 import { type DeleteCondition, type FoundFile, mayDelete } from "../version.ts";
 import type { ObjectBucket } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";

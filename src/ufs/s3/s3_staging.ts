@@ -9,8 +9,13 @@ import { ENCRYPTION, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { Staged, StagedObject } from "../../common/staging.ts";
 import { mustResend } from "../../common/staging.ts";
 import { copyOf } from "../../kernels/copy_bytes.ts";
-import type { Publishable, PutOrder } from "../capabilities.ts";
-import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
+import type {
+  Publishable,
+  PutOrder,
+  UfsPrefix,
+  UfsPublishing,
+  UfsStagingWriter,
+} from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
 import { isUnknownCall, type ObjectBucket } from "./s3_client.ts";
 import type { S3Conditions } from "./s3_conditions.ts";

@@ -19,16 +19,18 @@ import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import { forEachLimited } from "../../world/concurrency.ts";
 import type { HeaderCache } from "../../world/header_cache.ts";
 import { ahead } from "../attempts.ts";
-import type { Capabilities, Publishable, PutOrder } from "../capabilities.ts";
-import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";
 import {
+  type Capabilities,
   directoryStays,
   isDisposable,
   joinPieces,
+  type KnownDirectory,
   othersStay,
   type PageValidator,
+  type Publishable,
+  type PutOrder,
   rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,

@@ -14,11 +14,11 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../.
 import { forEachLimited } from "../../world/concurrency.ts";
 import { retry } from "../../world/waiting.ts";
 import { storeRetries } from "../attempts.ts";
-import type { Capabilities } from "../capabilities.ts";
 import { ask } from "../http_ask.ts";
 import { s3Agents } from "../s3/s3_agents.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import {
+  type Capabilities,
   joinPieces,
   type TakePiece,
   type UfsReader,

@@ -7,8 +7,8 @@ import { isRockpoolError, statusName } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import type { NewHeaders } from "../../../common/object_headers.ts";
-import type { HeldObject, Publishable } from "../../../ufs/capabilities.ts";
 import { S3Error } from "../../../ufs/s3/s3_errors.ts";
+import type { HeldObject, Publishable } from "../../../ufs/under_file_system.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";
 
 /** Instructions for the worker that writes a file to the under store. */

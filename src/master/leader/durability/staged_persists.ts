@@ -5,7 +5,7 @@
  */
 
 import { RockpoolError } from "../../../common/errors.ts";
-import type { Publishable } from "../../../ufs/capabilities.ts";
+import type { Publishable } from "../../../ufs/under_file_system.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";

@@ -6,7 +6,7 @@
 
 import { ignoring } from "../../../common/errors.ts";
 import { locationsOverlap } from "../../../common/store_location.ts";
-import type { Disks } from "../../../ufs/capabilities.ts";
+import type { Disks } from "../../../ufs/under_file_system.ts";
 import type { Timers } from "../../../world/ports.ts";
 import { orTimeout } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";

@@ -7,11 +7,10 @@
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
-import type { KnownDirectory } from "../../../ufs/known_tree.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { othersStay } from "../../../ufs/under_file_system.ts";
+import { type KnownDirectory, othersStay } from "../../../ufs/under_file_system.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { ActionOf } from "../../model/intent.ts";

@@ -11,10 +11,13 @@
 import { RockpoolError } from "../../../common/errors.ts";
 import { mustResend, parseStagingPath } from "../../../common/staging.ts";
 import { notStaged } from "../../../common/written_file_error.ts";
-import type { Publishable } from "../../../ufs/capabilities.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
+import {
+  type Publishable,
+  TEMPORARY_PREFIX,
+  type UfsStatus,
+} from "../../../ufs/under_file_system.ts";
 import { queuedVersionOf } from "../../model/edits/revisions.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";

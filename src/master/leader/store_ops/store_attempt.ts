@@ -4,11 +4,11 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import type { Publishable } from "../../../ufs/capabilities.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {
   Confirm,
+  Publishable,
   UfsChange,
   UfsCopy,
   UfsMoving,

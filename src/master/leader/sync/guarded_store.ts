@@ -5,8 +5,12 @@
 
 import { RockpoolError } from "../../../common/errors.ts";
 import { orNull } from "../../../common/or_null.ts";
-import type { Objects } from "../../../ufs/capabilities.ts";
-import type { PageValidator, TakePiece, UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type {
+  Objects,
+  PageValidator,
+  TakePiece,
+  UnderFileSystem,
+} from "../../../ufs/under_file_system.ts";
 import type { FoundFile } from "../../../ufs/version.ts";
 import type { CircuitBreaker } from "../circuit_breaker.ts";
 
