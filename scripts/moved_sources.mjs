@@ -8,6 +8,7 @@ const MOVES = [
   ["src/common/semaphore.ts", "src/world/concurrency.ts"],
   [/(?<=\{ forEachOf \} from "[./]+)src\/ufs\/attempts\.ts/g, "src/world/concurrency.ts"],
   [/\bforEachOf\b/g, "forEachLimited"],
+  ["src/daemon/stores/under_stores.ts", "src/ufs/configured/under_stores.ts"],
 ];
 
 export const followMoves = (source) =>

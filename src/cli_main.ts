@@ -156,7 +156,7 @@ const parts: ShellParts = {
       cliScript,
       ...localDir(),
       async checkStore(store, master) {
-        const { checkStore } = await import("./daemon/stores/store_diagnosis.ts");
+        const { checkStore } = await import("./ufs/configured/store_diagnosis.ts");
         const { loadConfiguration } = await import("./conf/load.ts");
         const { configuration } = loadConfiguration({ ...master, kind: "master", variables: {} });
         return checkStore(configuration, store);
@@ -177,8 +177,8 @@ const parts: ShellParts = {
   },
   local: localParts,
   cliScript,
-  storeTests: async () => (await import("./daemon/stores/store_tests.ts")).storeTests,
-  journalTools: async () => (await import("./daemon/journal/journal_tools.ts")).journalTools,
+  storeTests: async () => (await import("./shell/exec/store_tests.ts")).storeTests,
+  journalTools: async () => (await import("./shell/journal/journal_tools.ts")).journalTools,
   processes: {
     mainScript,
     async lookAtJournal(configuration) {

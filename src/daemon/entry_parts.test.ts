@@ -20,15 +20,15 @@ import { loadConfiguration } from "../conf/load.ts";
 import { hex64 } from "../journal/api/member_ids.ts";
 import { lockLmdb } from "../kv/lmdb_lock.ts";
 import { type BackupHeader, BackupWriter, headerOf } from "../master/backup/backup_file.ts";
+import { MasterBackups, openBackup } from "../master/backup/backups.ts";
 import { mountCommand } from "../master/commands/state_fixture.ts";
 import { type Command, encodeEntry } from "../master/model/command.ts";
 import type { Entry } from "../raft/messages.ts";
+import { textOf } from "../shell/journal/entry_text.ts";
+import { UnderStores } from "../ufs/configured/under_stores.ts";
 import { impersonationRules } from "./daemon.ts";
 import { formatMaster, formatWorker, isLocalHost, lookAtJournal } from "./journal/format.ts";
-import { textOf } from "./journal/journal_entry_text.ts";
 import { openShared } from "./journal/shared_journal.ts";
-import { MasterBackups, openBackup } from "./master/backups.ts";
-import { UnderStores } from "./stores/under_stores.ts";
 
 let home = "";
 beforeEach(() => {
@@ -228,6 +228,7 @@ function backupsOf(definitions: readonly string[]) {
     ...definitions,
   ]);
   const backups = new MasterBackups({
+    host: "m1",
     context: {
       configuration,
       live: new LiveConfiguration(configuration),

@@ -3,6 +3,7 @@
  * `proxy`.
  * @module
  */
+
 import { statSync } from "node:fs";
 import type { ConnectOptions } from "../client/options.ts";
 import { UserClients } from "../client/user_clients.ts";
@@ -15,8 +16,8 @@ import { serverTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { isOpenToOthers, type KeyTable, parseKeys } from "../s3/auth/keys.ts";
 import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
+import { WatchedFile } from "../world/watched_file.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
-import { WatchedFile } from "./edge_secret.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import type { OwnPort } from "./own_ports.ts";
 import { LazyClient } from "./process_web.ts";

@@ -2,6 +2,7 @@
  * Tokens of edge clients and of the web ports, with the configuration of a process.
  * @module
  */
+
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 import { isRockpoolError } from "../common/errors.ts";
@@ -23,8 +24,9 @@ import { type LoginRules, type PasswordLogin, type WebUser, withLogin } from "..
 import type { WebHandler } from "../web/server.ts";
 import { loginTokenHash } from "../world/login_token.ts";
 import { sleep } from "../world/waiting.ts";
+import { WatchedFile } from "../world/watched_file.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
-import { edgeSecret, WatchedFile } from "./edge_secret.ts";
+import { edgeSecret } from "./edge_secret.ts";
 import type { LazyClient } from "./process_web.ts";
 import { groupMapping, ldapDirectory } from "./users.ts";
 

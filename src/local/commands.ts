@@ -15,6 +15,7 @@ import { prepareStop } from "../processes/planned_stop.ts";
 import { askHealth } from "../processes/probe.ts";
 import { isRunning } from "../processes/process_table.ts";
 import { CERTIFICATE_FILE } from "../tls/certificates.ts";
+import type { StoreFindings } from "../ufs/configured/store_diagnosis.ts";
 import { prepareMaster } from "./add_master.ts";
 import { clientConfiguration, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {
@@ -49,7 +50,6 @@ import {
   SERVING_OPTIONS,
   type ServedStore,
   type ServingPlan,
-  type StoreFindings,
 } from "./serving_plan.ts";
 
 export type LocalContext = LocalParts & {

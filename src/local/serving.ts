@@ -5,6 +5,7 @@
  * its own instead of the root, so that the cluster's first test never writes to it.
  * @module
  */
+
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
@@ -18,6 +19,7 @@ import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
 import { UfsKeys } from "../conf/ufs_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { CA_FILE } from "../tls/certificates.ts";
+import type { StoreFindings } from "../ufs/configured/store_diagnosis.ts";
 import { readMounts } from "../world/mount_table.ts";
 import { replaceFile } from "../world/replace_file.ts";
 import { clientConfiguration, webUrls } from "./client_configuration.ts";
@@ -31,7 +33,6 @@ import {
   mountOptions,
   type ServedStore,
   type ServingPlan,
-  type StoreFindings,
 } from "./serving_plan.ts";
 
 /** Runs a command against the cluster. @returns its standard output */

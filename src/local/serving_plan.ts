@@ -2,12 +2,14 @@
  * Checks the options `--store` and `--mount` of a local cluster, and derives what it will serve.
  * @module
  */
+
 import { basename, resolve } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { locationsOverlap } from "../common/store_location.ts";
 import { parseDurationMs } from "../common/units.ts";
 import type { Variables } from "../conf/environment.ts";
 import { UfsKeys } from "../conf/ufs_keys.ts";
+import type { StoreFindings } from "../ufs/configured/store_diagnosis.ts";
 
 /** For `parseArgs`. */
 export const SERVING_OPTIONS = {
@@ -40,14 +42,6 @@ export type ServedStore = {
   readonly refresh: string;
   /** Whether new files of others, too, show only after that interval. Default: false. */
   readonly cachesAbsence?: boolean;
-};
-
-/** The result of trying a store. */
-export type StoreFindings = {
-  /** Further options that its mount needs. */
-  readonly properties: ReadonlyMap<string, string>;
-  /** Lines for the user. */
-  readonly notes: readonly string[];
 };
 
 export type ServingPlan = {

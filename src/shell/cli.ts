@@ -43,7 +43,7 @@ export type ShellParts = {
   /** `init format`, `journal format`, `cache format`, `process …`. */
   readonly processes: import("./hosts/process_commands.ts").ProcessParts;
   /** `journal read|verify|repair`. */
-  readonly journalTools: () => Promise<import("./hosts/journal_tools.ts").JournalToolParts>;
+  readonly journalTools: () => Promise<import("./journal/commands.ts").JournalToolParts>;
   /** `exec ufsTest|ufsIOTest`. */
   readonly storeTests: () => Promise<import("./exec/store_test_commands.ts").StoreTestParts>;
   /** Finds the masters of clusters that use ZooKeeper. */
@@ -188,9 +188,7 @@ export function commandGroups(parts: ShellParts): Groups {
       [
         ["read", "verify", "repair"],
         async () =>
-          (await import("./hosts/journal_tools.ts")).journalToolCommands(
-            await parts.journalTools(),
-          ),
+          (await import("./journal/commands.ts")).journalToolCommands(await parts.journalTools()),
       ],
     ],
     quorum: [

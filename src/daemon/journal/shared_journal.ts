@@ -14,6 +14,7 @@ import type { ConnectThread, FromThread } from "../../journal/api/journal_protoc
 import { nodeFileSystem } from "../../journal/log/file_system.ts";
 import { openKernels } from "../../kernels/load.ts";
 import type { JournalContent } from "../../shell/hosts/process_commands.ts";
+import { journalStoreOptions, openLogStore } from "../../ufs/configured/log_stores.ts";
 import type { LogStore } from "../../ufs/log_store.ts";
 import { Checkpoints } from "../../ufs_journal/checkpoints.ts";
 import type { Elector } from "../../ufs_journal/elector.ts";
@@ -29,7 +30,6 @@ import { SharedJournalLoop } from "../../ufs_journal/shared_journal_loop.ts";
 import { UfsLog } from "../../ufs_journal/ufs_log.ts";
 import type { World } from "../../world/ports.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
-import { journalStoreOptions, openLogStore } from "../stores/log_stores.ts";
 import { standingMasters } from "../zookeeper_masters.ts";
 
 /** Minimal size, since checksums of separate buffers do not use the arena. */

@@ -14,10 +14,10 @@ import type { MountRow } from "../../master/model/inode.ts";
 import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import type { MountTable } from "../../master/model/mount_table.ts";
 import type { StandbyReporter } from "../../master/services/standby_reporter.ts";
+import { locate } from "../../ufs/configured/under_stores.ts";
 import type { KnownDisks } from "../../ufs/local/known_disks.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { Clock } from "../../world/ports.ts";
-import { locate } from "../stores/under_stores.ts";
 
 /** Stores that are looked at together, besides those that hang. */
 const LOOKS_MAX = 2;

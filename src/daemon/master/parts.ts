@@ -15,6 +15,9 @@ import { WorkerKeys } from "../../conf/worker_keys.ts";
 import type { ReplicatedJournal } from "../../journal/replicated_journal.ts";
 import type { KeyValueStore } from "../../kv/kv.ts";
 import { Backuper } from "../../master/backup/backuper.ts";
+import { MasterBackups } from "../../master/backup/backups.ts";
+import type { FirstBackup } from "../../master/backup/first_backup.ts";
+import { MasterRestore } from "../../master/backup/restore_at_start.ts";
 import { Restorer } from "../../master/backup/restorer.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import { createMasterState, type MasterState } from "../../master/commands/state_machine.ts";
@@ -41,16 +44,13 @@ import {
 } from "../../master/workers/block_master.ts";
 import { WorkerHealth } from "../../master/workers/health/worker_health.ts";
 import { WorkerControlClient } from "../../master/workers/worker_control.ts";
+import type { UnderStores } from "../../ufs/configured/under_stores.ts";
 import type { StoreMeters } from "../../ufs/store_meter.ts";
 import { type DaemonContext, machineName, processCredentials, processUser } from "../daemon.ts";
 import { JournalCondition, MasterJournal } from "../journal/journal_admin.ts";
 import { JournalTimes } from "../journal/journal_times.ts";
 import { type JournalPlace, openJournal } from "../journal/open_journal.ts";
-import type { UnderStores } from "../stores/under_stores.ts";
-import { MasterBackups, masterHost } from "./backups.ts";
 import { MasterConfiguration } from "./configuration.ts";
-import type { FirstBackup } from "./first_backup.ts";
-import { MasterRestore } from "./restore.ts";
 
 /** How far a worker's report may be ahead of the journal entries that a master has applied. */
 export const ORPHAN_GRACE_MS = 30_000;
@@ -364,13 +364,13 @@ function createBackups(
   namespace: NamespaceServices,
 ): Pick<MasterParts, "backups" | "restore" | "isServing"> {
   const { configuration, world } = context;
-  const host = masterHost(configuration);
+  const host = configuration.get(MasterKeys.hostname) ?? machineName(configuration);
   const restorer = new Restorer({ state, journal, world, onRestored: namespace.restored });
   const restore = new MasterRestore({ context, backup, state, journal, restorer });
   const isServing = () => journal.isServing() && !restore.isPending();
   const backuper = new Backuper({ state, journal, world, host });
   const clusterId = () => state.view.state().clusterId;
   const ids = () => state.view.ids();
-  const backups = new MasterBackups({ context, stores, backuper, clusterId, ids, isServing });
+  const backups = new MasterBackups({ context, host, stores, backuper, clusterId, ids, isServing });
   return { restore, backups, isServing };
 }

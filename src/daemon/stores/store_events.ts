@@ -8,6 +8,7 @@ import { setMaxListeners } from "node:events";
 import { isRockpoolError, messageOf, RockpoolError, remedyOf } from "../../common/errors.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
+import { underStoreOptions } from "../../ufs/configured/under_stores.ts";
 import type { SqsMessage, SqsQueue } from "../../ufs/s3/sqs_queue.ts";
 import {
   plainText,
@@ -20,7 +21,6 @@ import { sleepUnlessAborted } from "../../world/waiting.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { watchedToken } from "../edge_secret.ts";
 import type { EventSync } from "./event_sync.ts";
-import { underStoreOptions } from "./under_stores.ts";
 
 const WEBHOOK_PATH = "/api/v1/rockpool/store_events";
 const BODY_BYTES_MAX = 1024 * 1024;

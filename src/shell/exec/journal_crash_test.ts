@@ -26,7 +26,7 @@ import type { ParsedArguments } from "../core/arguments.ts";
 import { type Command, countOf } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, green, red, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
-import type { JournalToolParts } from "../hosts/journal_tools.ts";
+import type { JournalToolParts } from "../journal/commands.ts";
 
 export type CrashTestParts = {
   readonly local: LocalParts;

@@ -2,6 +2,7 @@
  * Encrypts and decrypts secret options of mounts with the keys that the masters share.
  * @module
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -14,7 +15,7 @@ import {
   type SealingKey,
   sealOptions,
 } from "../../tls/sealed_options.ts";
-import { WatchedFile } from "../edge_secret.ts";
+import { WatchedFile } from "../../world/watched_file.ts";
 
 export type MountSecrets = {
   /** Does nothing without a key. */

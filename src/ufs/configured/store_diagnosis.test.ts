@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfiguration } from "../../conf/load.ts";
-import { FakeS3 } from "../../ufs/s3/s3_fixture.ts";
+import { FakeS3 } from "../s3/s3_fixture.ts";
 import { checkStore } from "./store_diagnosis.ts";
 
 test("checkStore() says in one line which setting is wrong", async (t) => {

@@ -6,13 +6,20 @@
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
-import type { StoreFindings } from "../../local/serving_plan.ts";
-import { S3Error, UNTRUSTED } from "../../ufs/s3/s3_errors.ts";
-import { regionOfEndpoint } from "../../ufs/s3/s3_region.ts";
-import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
-import { isFinal, PROXY_REFUSED } from "../../ufs/store_error.ts";
+import { S3Error, UNTRUSTED } from "../s3/s3_errors.ts";
+import { regionOfEndpoint } from "../s3/s3_region.ts";
+import { S3UnderFileSystem } from "../s3/s3_ufs.ts";
+import { isFinal, PROXY_REFUSED } from "../store_error.ts";
 import { amazonBucketAt } from "./bucket_urls.ts";
 import { likelyRegion, locate, UnderStores } from "./under_stores.ts";
+
+/** The result of trying a store. */
+export type StoreFindings = {
+  /** Further options that its mount needs. */
+  readonly properties: ReadonlyMap<string, string>;
+  /** Lines for the user. */
+  readonly notes: readonly string[];
+};
 
 type Store = {
   readonly uri: string;
@@ -41,7 +48,7 @@ export async function checkStore(
   const { kind } = locate(uri);
   if (kind === "web") return checkWebServer(configuration, store);
   if (kind !== "s3") return examine(configuration, store, []);
-  const { awsProfile } = await import("../../ufs/s3/aws_setup.ts");
+  const { awsProfile } = await import("../s3/aws_setup.ts");
   const profile = await awsProfile();
   const named =
     store.properties.get(UfsKeys.s3Endpoint.key) ?? configuration.get(UfsKeys.s3Endpoint);

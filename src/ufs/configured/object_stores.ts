@@ -6,10 +6,10 @@ import { unreachable } from "../../common/invariant.ts";
 import type { KeySpec } from "../../conf/key_spec.ts";
 import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
-import { type GoogleCredentials, googleSigner } from "../../ufs/google/google_signer.ts";
-import { COS, googleDialect, OBS, OSS } from "../../ufs/s3/s3_dialect.ts";
-import type { S3UfsOptions } from "../../ufs/s3/s3_ufs.ts";
-import { StoreError } from "../../ufs/store_error.ts";
+import { type GoogleCredentials, googleSigner } from "../google/google_signer.ts";
+import { COS, googleDialect, OBS, OSS } from "../s3/s3_dialect.ts";
+import type { S3UfsOptions } from "../s3/s3_ufs.ts";
+import { StoreError } from "../store_error.ts";
 
 /** Reads a property: the mount's own, or that of the configuration. */
 export type Settings = <T>(spec: KeySpec<T>) => T;

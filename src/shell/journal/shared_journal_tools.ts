@@ -18,19 +18,15 @@ import { nodeFileSystem } from "../../journal/log/file_system.ts";
 import { isFormatted } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
 import type { Entry } from "../../raft/messages.ts";
-import {
-  OLD_TIMES_WARNING,
-  type ReadEntry,
-  type VerifyOutcome,
-} from "../../shell/hosts/journal_tools.ts";
+import { journalStoreOptions, openLogStore } from "../../ufs/configured/log_stores.ts";
 import type { LogStore } from "../../ufs/log_store.ts";
 import { IDENTITY_NAME, readIdentity, type SharedIdentity } from "../../ufs_journal/identity.ts";
 import { cutBehind } from "../../ufs_journal/log_cut.ts";
 import { isFence, type LogObject } from "../../ufs_journal/log_object.ts";
 import { LogWalk } from "../../ufs_journal/log_walk.ts";
 import { verifyLog } from "../../ufs_journal/verify_log.ts";
-import { journalStoreOptions, openLogStore } from "../stores/log_stores.ts";
-import { commandsOf, plainText, textOf } from "./journal_entry_text.ts";
+import { OLD_TIMES_WARNING, type ReadEntry, type VerifyOutcome } from "./commands.ts";
+import { commandsOf, plainText, textOf } from "./entry_text.ts";
 
 const KINDS = Object.fromEntries(Object.entries(ENTRY_KINDS).map(([name, kind]) => [kind, name]));
 const NAMES_SHOWN = 10;

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadConfiguration } from "../../conf/load.ts";
 import { TestCertificates } from "../../tls/certificate_fixture.ts";
-import { azureLogin } from "../../ufs/azure/azure_login.ts";
-import { isolate, type MockRequest, mockProvider } from "../../ufs/identity_fixture.ts";
+import { azureLogin } from "../azure/azure_login.ts";
+import { isolate, type MockRequest, mockProvider } from "../identity_fixture.ts";
 import { azureIdentity } from "./azure_store.ts";
 import { UnderStores } from "./under_stores.ts";
 

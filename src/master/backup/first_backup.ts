@@ -13,25 +13,17 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { rootUnderStore } from "../../conf/cluster.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { openLmdb } from "../../kv/lmdb_kv.ts";
-import {
-  type AlluxioEntries,
-  entriesOf,
-  isGzip,
-} from "../../master/backup/alluxio/entry_reader.ts";
-import { importAlluxioBackup } from "../../master/backup/alluxio/import.ts";
-import {
-  isAlluxioJournal,
-  replayJournal,
-} from "../../master/backup/alluxio/journal/journal_entries.ts";
-import type { LeftBehindKind } from "../../master/backup/alluxio/left_behind.ts";
-import type { BackupSource, BackupSummary } from "../../master/backup/backup_file.ts";
-import type { MountRow } from "../../master/model/inode.ts";
+import type { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import { Turns } from "../../world/turns.ts";
-import type { DaemonContext } from "../daemon.ts";
-import type { UnderStores } from "../stores/under_stores.ts";
-import { openBackup, storeOfBackup } from "./backups.ts";
+import type { MountRow } from "../model/inode.ts";
+import { type AlluxioEntries, entriesOf, isGzip } from "./alluxio/entry_reader.ts";
+import { importAlluxioBackup } from "./alluxio/import.ts";
+import { isAlluxioJournal, replayJournal } from "./alluxio/journal/journal_entries.ts";
+import type { LeftBehindKind } from "./alluxio/left_behind.ts";
+import type { BackupSource, BackupSummary } from "./backup_file.ts";
+import { type BackupContext, openBackup, storeOfBackup } from "./backups.ts";
 
 const FOLDER = "alluxio-import";
 const FILE = "converted.rockpool";
@@ -70,13 +62,13 @@ class WatchedSource implements BackupSource {
 }
 
 export class FirstBackup {
-  readonly #context: DaemonContext;
+  readonly #context: BackupContext;
   readonly #stores: UnderStores;
   readonly #folder: string;
   /** Summary of the converted file; null before there is one. */
   #converted: BackupSummary | null = null;
 
-  constructor(context: DaemonContext, stores: UnderStores) {
+  constructor(context: BackupContext, stores: UnderStores) {
     this.#context = context;
     this.#stores = stores;
     this.#folder = join(context.configuration.get(MasterKeys.metastoreDir), FOLDER);

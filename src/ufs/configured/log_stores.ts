@@ -6,10 +6,10 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { JOURNAL_OPTION } from "../../conf/ufs_keys.ts";
-import { HdfsLogStore } from "../../ufs/hdfs/hdfs_log_store.ts";
-import { LocalLogStore } from "../../ufs/local/local_log_store.ts";
-import type { LogStore } from "../../ufs/log_store.ts";
-import { S3LogStore } from "../../ufs/s3/s3_log_store.ts";
+import { HdfsLogStore } from "../hdfs/hdfs_log_store.ts";
+import { LocalLogStore } from "../local/local_log_store.ts";
+import type { LogStore } from "../log_store.ts";
+import { S3LogStore } from "../s3/s3_log_store.ts";
 import {
   hdfsOptionsOf,
   locate,

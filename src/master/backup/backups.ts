@@ -3,29 +3,27 @@
  *
  * A backup is written to the under store of the root, or to the master's own disk if requested, as
  * `alluxio-backup-<year>-<month>-<day>-<ms since 1970>.rockpool` (the format is in
- * `master/backup/backup_file.ts`), or as `….gz` in that of Alluxio. The file appears only when it
+ * backup_file.ts), or as `….gz` in that of Alluxio. The file appears only when it
  * is complete and durable.
  * @module
  */
+
 import { isAbsolute, posix } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { rootUnderStore } from "../../conf/cluster.ts";
 import type { Configuration } from "../../conf/configuration.ts";
+import type { LiveConfiguration } from "../../conf/live.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
-import { type BackupSink, headerOf } from "../../master/backup/backup_file.ts";
-import {
-  BackupJobs,
-  type BackupRequest,
-  type BackupWritten,
-} from "../../master/backup/backup_jobs.ts";
-import type { Backuper } from "../../master/backup/backuper.ts";
-import type { IdsRow } from "../../master/model/cluster_rows.ts";
+import type { Telemetry } from "../../telemetry/telemetry.ts";
+import { mountSecrets } from "../../ufs/configured/mount_secrets.ts";
+import { locate, type UnderStores } from "../../ufs/configured/under_stores.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsReader, UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { Timer } from "../../world/ports.ts";
-import { type DaemonContext, machineName } from "../daemon.ts";
-import { mountSecrets } from "../stores/mount_secrets.ts";
-import { locate, type UnderStores } from "../stores/under_stores.ts";
+import type { Timer, World } from "../../world/ports.ts";
+import type { IdsRow } from "../model/cluster_rows.ts";
+import { type BackupSink, headerOf } from "./backup_file.ts";
+import { BackupJobs, type BackupRequest, type BackupWritten } from "./backup_jobs.ts";
+import type { Backuper } from "./backuper.ts";
 
 const NAME = /^alluxio-backup-\d+-\d+-\d+-(\d+)\.rockpool$/;
 /** Only the owner may read a backup, since it contains the names of all files. */
@@ -39,8 +37,11 @@ function nameOf(nowMs: number, isForAlluxio: boolean): string {
 }
 
 /** The parts of a daemon's context that backups need. */
-type BackupContext = Pick<DaemonContext, "configuration" | "live" | "world"> & {
-  readonly telemetry: Pick<DaemonContext["telemetry"], "logger">;
+export type BackupContext = {
+  readonly configuration: Configuration;
+  readonly live: LiveConfiguration;
+  readonly world: World;
+  readonly telemetry: Pick<Telemetry, "logger">;
 };
 
 type Place = {
@@ -49,11 +50,6 @@ type Place = {
   /** Prefix that turns a path in the store into a URI that all hosts understand. */
   readonly prefix: string;
 };
-
-/** The announced host name of this master. */
-export function masterHost(configuration: Configuration): string {
-  return configuration.get(MasterKeys.hostname) ?? machineName(configuration);
-}
 
 /** @param file a local path or URI */
 export function storeOfBackup(stores: UnderStores, file: string): UnderFileSystem {
@@ -68,43 +64,38 @@ export function openBackup(stores: UnderStores, file: string): Promise<UfsReader
   return storeOfBackup(stores, file).open(pathWithinStore(file));
 }
 
+type Options = {
+  readonly context: BackupContext;
+  /** The announced host name of this master. */
+  readonly host: string;
+  readonly stores: UnderStores;
+  readonly backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
+  readonly clusterId: () => string;
+  readonly ids: () => IdsRow;
+  readonly isServing: () => boolean;
+};
+
 export class MasterBackups {
   readonly jobs: BackupJobs;
-  readonly #context: BackupContext;
-  readonly #stores: UnderStores;
-  readonly #backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
-  readonly #clusterId: () => string;
-  readonly #ids: () => IdsRow;
-  readonly #isServing: () => boolean;
+  readonly #options: Options;
   #daily: Timer | null = null;
 
-  constructor(options: {
-    readonly context: BackupContext;
-    readonly stores: UnderStores;
-    readonly backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
-    readonly clusterId: () => string;
-    readonly ids: () => IdsRow;
-    readonly isServing: () => boolean;
-  }) {
-    this.#context = options.context;
-    this.#stores = options.stores;
-    this.#backuper = options.backuper;
-    this.#clusterId = options.clusterId;
-    this.#ids = options.ids;
-    this.#isServing = options.isServing;
+  constructor(options: Options) {
+    this.#options = options;
     this.jobs = new BackupJobs({
-      host: masterHost(options.context.configuration),
+      host: options.host,
       write: (request, onProgress) => this.#write(request, onProgress),
     });
   }
 
   /** Starts the daily backups, if they are configured. */
   startDaily(): void {
-    if (this.#context.configuration.get(MasterKeys.dailyBackupEnabled)) this.#scheduleDaily(0);
+    if (this.#options.context.configuration.get(MasterKeys.dailyBackupEnabled))
+      this.#scheduleDaily(0);
   }
 
   #scheduleDaily(waitMsMin: number): void {
-    const { configuration, world } = this.#context;
+    const { configuration, world } = this.#options.context;
     const dueMs = configuration.get(MasterKeys.dailyBackupTime) * 60_000;
     const sinceMidnightMs = world.clock.wallMs() % DAY_MS;
     const nextMs = (dueMs - sinceMidnightMs + DAY_MS) % DAY_MS || DAY_MS;
@@ -122,8 +113,8 @@ export class MasterBackups {
   }
 
   async #makeDaily(): Promise<void> {
-    if (!this.#isServing()) return;
-    const { logger } = this.#context.telemetry;
+    if (!this.#options.isServing()) return;
+    const { logger } = this.#options.context.telemetry;
     try {
       const { id } = this.jobs.begin({ directory: null, isLocal: false });
       const status = await this.jobs.over(id);
@@ -139,7 +130,7 @@ export class MasterBackups {
    * clusters may use the same folder.
    */
   async #removeOld(): Promise<void> {
-    const { live, telemetry, world } = this.#context;
+    const { live, telemetry, world } = this.#options.context;
     const { store, folder } = this.#placeOf({ directory: null, isLocal: false });
     // A clock is or was wrong when backups are of the future. They count as older than the others.
     const nowMs = world.clock.wallMs();
@@ -171,8 +162,10 @@ export class MasterBackups {
       const reader = await store.open(path);
       try {
         const { clusterId, nextContainerId: next } = await headerOf(reader);
-        const { frozenBelow, nextContainerId } = this.#ids();
-        return clusterId === this.#clusterId() && next >= frozenBelow && next <= nextContainerId;
+        const { frozenBelow, nextContainerId } = this.#options.ids();
+        return (
+          clusterId === this.#options.clusterId() && next >= frozenBelow && next <= nextContainerId
+        );
       } finally {
         await reader.close();
       }
@@ -183,7 +176,7 @@ export class MasterBackups {
   }
 
   #placeOf({ directory, isLocal }: BackupRequest): Place {
-    const { configuration, live } = this.#context;
+    const { configuration, live } = this.#options.context;
     const wanted = directory ?? live.get(MasterKeys.backupDirectory);
     const isPath = isAbsolute(wanted) && !wanted.split("/").includes("..");
     if (!isPath)
@@ -194,12 +187,12 @@ export class MasterBackups {
           ? "Give an absolute path on the disk of the leading master"
           : "Give an absolute path, which is relative to the under store of the root",
       );
-    if (isLocal) return { store: this.#stores.at("/"), prefix: "", folder: wanted };
+    if (isLocal) return { store: this.#options.stores.at("/"), prefix: "", folder: wanted };
     const rootUri = rootUnderStore(configuration);
     return {
       // For a local folder, a plain path is sufficient.
       prefix: /^(?!file:)[a-z][a-z0-9+.-]*:\/\/[^/]*/i.exec(rootUri)?.[0] ?? "",
-      store: this.#stores.at(rootUri),
+      store: this.#options.stores.at(rootUri),
       folder: posix.join(pathWithinStore(rootUri), wanted),
     };
   }
@@ -208,7 +201,7 @@ export class MasterBackups {
     request: BackupRequest,
     onProgress: (entryCount: number) => void,
   ): Promise<BackupWritten> {
-    const { world, telemetry } = this.#context;
+    const { world, telemetry } = this.#options.context;
     const startedMs = world.clock.monotonicMs();
     const { store, prefix, folder } = this.#placeOf(request);
     const { isForAlluxio = false } = request;
@@ -243,7 +236,7 @@ export class MasterBackups {
   }
 
   async #writeOwn(sink: BackupSink, onProgress: (entryCount: number) => void) {
-    const made = await this.#backuper.backup(sink, onProgress);
+    const made = await this.#options.backuper.backup(sink, onProgress);
     const { entryCount, rowCount, digest } = made;
     return { entryCount, rowCount, digest: Buffer.from(digest).toString("hex") };
   }
@@ -251,9 +244,9 @@ export class MasterBackups {
   async #writeForAlluxio(sink: BackupSink, onProgress: (entryCount: number) => void) {
     const stores = {
       storeTypeOf: (uri: string) => locate(uri).kind,
-      openOptions: mountSecrets(this.#context.configuration).open,
+      openOptions: mountSecrets(this.#options.context.configuration).open,
     };
-    const entryCount = await this.#backuper.backupForAlluxio(sink, stores, onProgress);
+    const entryCount = await this.#options.backuper.backupForAlluxio(sink, stores, onProgress);
     return { entryCount, format: "Alluxio 2.9" };
   }
 }

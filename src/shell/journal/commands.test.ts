@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { runCli } from "../cli.ts";
 import { type Console, Interrupted } from "../core/console.ts";
 import { PARTS } from "../shell_fixture.ts";
-import type { ReadEntry } from "./journal_tools.ts";
+import type { ReadEntry } from "./commands.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-journal-read-"));
 after(() => rmSync(folder, { recursive: true, force: true }));

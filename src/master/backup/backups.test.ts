@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createConfiguration } from "../../conf/configuration.ts";
 import { LiveConfiguration } from "../../conf/live.ts";
+import { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { nodeWorld } from "../../world/node_world.ts";
-import { UnderStores } from "../stores/under_stores.ts";
 import { MasterBackups } from "./backups.ts";
 
 const HOUR_MS = 3_600_000;
@@ -31,6 +31,7 @@ test("the daily backup is made once a day, even if the timer fires early by the 
     },
   ]);
   const backups = new MasterBackups({
+    host: "m1",
     context: {
       configuration,
       live: new LiveConfiguration(configuration),

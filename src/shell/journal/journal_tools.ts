@@ -15,13 +15,9 @@ import { type ReadingNote, readJournal } from "../../journal/tools/inspect_journ
 import { repairJournal } from "../../journal/tools/repair_journal.ts";
 import { verifyJournal } from "../../journal/tools/verify_journal.ts";
 import { crc32c } from "../../kernels/fallback.ts";
-import type {
-  JournalToolParts,
-  ReadEntry,
-  VerifyOutcome,
-} from "../../shell/hosts/journal_tools.ts";
 import { nodeWorld } from "../../world/node_world.ts";
-import { commandsOf, textOf } from "./journal_entry_text.ts";
+import type { JournalToolParts, ReadEntry, VerifyOutcome } from "./commands.ts";
+import { commandsOf, textOf } from "./entry_text.ts";
 import {
   adviceForShared,
   isSharedJournal,

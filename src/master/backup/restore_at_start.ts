@@ -14,14 +14,14 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.t
 import { InvariantError } from "../../common/invariant.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import { digestText } from "../../master/backup/backup_file.ts";
-import { type Restorer, verifyRestorable } from "../../master/backup/restorer.ts";
-import { isFresh } from "../../master/commands/restore.ts";
-import type { MasterState } from "../../master/commands/state_machine.ts";
 import type { Timer } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
-import type { DaemonContext } from "../daemon.ts";
+import { isFresh } from "../commands/restore.ts";
+import type { MasterState } from "../commands/state_machine.ts";
+import { digestText } from "./backup_file.ts";
+import type { BackupContext } from "./backups.ts";
 import type { FirstBackup } from "./first_backup.ts";
+import { type Restorer, verifyRestorable } from "./restorer.ts";
 
 const TELL_EVERY_MS = 2000;
 /** Delay before a failed restore is retried while this master leads; the cause may be temporary. */
@@ -36,7 +36,7 @@ const INTERRUPTED_REMEDY =
  * @throws RockpoolError with the name of the file
  */
 export async function requireSoundBackup(
-  { telemetry, world }: Pick<DaemonContext, "telemetry" | "world">,
+  { telemetry, world }: Pick<BackupContext, "telemetry" | "world">,
   backup: FirstBackup,
 ): Promise<void> {
   const { file } = backup;
@@ -68,7 +68,7 @@ export async function requireSoundBackup(
 }
 
 export type MasterRestoreOptions = {
-  readonly context: DaemonContext;
+  readonly context: BackupContext;
   readonly backup: FirstBackup;
   readonly state: MasterState;
   readonly journal: JournalSystem<unknown>;

@@ -6,13 +6,13 @@
 import { userInfo } from "node:os";
 import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
-import { AzureBucket } from "../../ufs/azure/azure_bucket.ts";
-import type { AzureCredentials } from "../../ufs/azure/azure_client.ts";
-import type { AzureIdentity } from "../../ufs/azure/azure_login.ts";
-import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
-import type { UploadBudget } from "../../ufs/s3/upload_budget.ts";
-import { StoreError } from "../../ufs/store_error.ts";
-import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
+import { AzureBucket } from "../azure/azure_bucket.ts";
+import type { AzureCredentials } from "../azure/azure_client.ts";
+import type { AzureIdentity } from "../azure/azure_login.ts";
+import { S3UnderFileSystem } from "../s3/s3_ufs.ts";
+import type { UploadBudget } from "../s3/upload_budget.ts";
+import { StoreError } from "../store_error.ts";
+import type { UnderFileSystem } from "../under_file_system.ts";
 import type { Settings } from "./object_stores.ts";
 
 type Parts = {

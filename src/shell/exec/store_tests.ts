@@ -7,18 +7,14 @@
 import { randomBytes } from "node:crypto";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
-import type {
-  StoreCheck,
-  StoreSpeed,
-  StoreTestParts,
-} from "../../shell/exec/store_test_commands.ts";
+import { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type {
   UfsCreateOptions,
   UfsReplacing,
   UnderFileSystem,
 } from "../../ufs/under_file_system.ts";
-import { UnderStores } from "./under_stores.ts";
+import type { StoreCheck, StoreSpeed, StoreTestParts } from "./store_test_commands.ts";
 
 const OPTIONS: UfsCreateOptions = { owner: "", group: "", mode: 0o755 };
 const PIECE_BYTES = 1024 * 1024;
