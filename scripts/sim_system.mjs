@@ -89,6 +89,7 @@ const SCALED = [
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],
   ["src/common/limits.ts", "PAGE_BYTES", 256],
+  ["src/common/limits.ts", "LONG_CHUNK_BYTES", 2 ** 21],
   ["src/client/read/block_read.ts", "CHUNK_BYTES", 768],
   ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
   ["src/worker/fetch/fetcher.ts", "PEER_RANGE_BYTES_MAX", 1536],
