@@ -50,6 +50,8 @@ export type ClientContext = {
   /** The streams to which workers may send ahead of their readers. */
   readonly sendingAhead: Set<object>;
   readonly chunkSize: ChunkSize;
+  /** Called for each block that it reads or writes. */
+  readonly onTransfer?: () => void;
   /**
    * Limits small files whose streams were ended, and that are being sent and completed. The keys
    * are the mounts to whose stores the files go; null: only to workers.

@@ -22,6 +22,7 @@ import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
 import { parsePath } from "../common/path.ts";
 import { byOwnership } from "../common/placement.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { WorkerLiveness } from "../rpc/worker_liveness.ts";
 import { Semaphore, Semaphores } from "../world/concurrency.ts";
@@ -70,6 +71,7 @@ import { BatchLoader } from "./read/load_batch.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
 import { prefetch } from "./read/prefetch.ts";
+import { SaturationReport } from "./saturation_report.ts";
 import type { Guard } from "./session/guard.ts";
 import { Sessions } from "./session/sessions.ts";
 import { addressKey } from "./workers/block_policy.ts";
@@ -208,6 +210,7 @@ export class FileSystem {
     const background = new Set<Promise<unknown>>();
     const here = new Set([options.hostName ?? hostname(), "localhost", "127.0.0.1"]);
     const { random } = nodeWorld();
+    const saturation = new SaturationReport(masterPort);
     const context: ClientContext = {
       master,
       quotas: new Quotas(masterPort),
@@ -224,6 +227,7 @@ export class FileSystem {
       readTurns: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       chunkSize: new ChunkSize(),
+      onTransfer: () => saturation.send(dataPlane().saturatedThreads),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
       cachesPassively: async (path, signal) =>
         (await files.#defaultsAt(path, signal)).cachesPassively,

@@ -95,7 +95,13 @@ export type ActivityReport = {
   readonly stores: readonly { readonly path: string; readonly requests: number }[];
   /** Threads that hardly idle at present. Left out by masters before 0.6.0. */
   readonly saturated?: readonly { readonly worker: string; readonly threads: readonly string[] }[];
+  /** The same for mounts and gateways. */
+  readonly saturatedClients?: readonly SaturatedClient[];
 };
+
+export type SaturatedClient = { readonly client: string; readonly threads: readonly string[] };
+/** The metric by which a client names them, in its tag `threads`. */
+export const SATURATED_THREADS = "SaturatedThreads";
 
 export const TABLES = [
   ["clients", "Client"],

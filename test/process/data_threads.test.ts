@@ -8,27 +8,31 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import fc from "fast-check";
+import { FileSystem } from "../../src/client/file_system.ts";
 import { blockIdOf } from "../../src/common/ids.ts";
-import { CHUNK_BYTES } from "../../src/common/limits.ts";
-import { useDataPlane } from "../../src/data_plane/current_plane.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../../src/common/limits.ts";
+import { dataPlane, useDataPlane } from "../../src/data_plane/current_plane.ts";
 import { DataPlane } from "../../src/data_plane/data_plane.ts";
 import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
 import { WorkerControl } from "../../src/proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
+import { type ReadMessageInit, readBlockCall } from "../../src/rpc/read_messages.ts";
 import { TestCertificates } from "../../src/tls/certificate_fixture.ts";
 import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
 import { type Fixture, until, withWorker } from "../../src/worker/worker_fixture.ts";
+import { LocalCluster } from "./local_cluster.ts";
 
 const SCRIPT = pathToFileURL("dist/data_thread.js");
 const USER = { kind: "simple", user: "tester" } as const;
-const content = randomBytes(9 * CHUNK_BYTES + 17);
+const content = randomBytes(13 * CHUNK_BYTES + 17);
 const blockId = blockIdOf(1n, 0);
 const whole = { blockId, length: content.length };
 
 const store = ({ channel }: Fixture) => writeBlock(channel, { id: blockId }, content);
 const countersOf = ({ worker }: Fixture) => worker.status().counters;
 const openPlane = (threadCount: number) =>
-  DataPlane.open({ flavour: "wasm", budgetBytes: 64 * CHUNK_BYTES, threadCount, poisons: true });
+  DataPlane.open({ flavour: "wasm", budgetBytes: 512 * CHUNK_BYTES, threadCount, poisons: true });
 
 function connected<T>(
   { port }: Fixture,
@@ -37,6 +41,23 @@ function connected<T>(
 ) {
   const channel = openChannel({ host: "127.0.0.1", port, auth, connectTimeoutMs: 60_000 });
   return work(channel).finally(() => channel.close());
+}
+
+/** Reads as Rockpool's clients do, and compares the bytes. @returns the MiB of each chunk */
+async function longChunks(channel: RpcChannel, request: ReadMessageInit & typeof whole) {
+  const call = await channel.bidi(readBlockCall);
+  call.send({ chunkSize: LONG_CHUNK_BYTES, ...request });
+  const { offset = 0, length } = request;
+  const lengths: number[] = [];
+  let at = offset;
+  for await (const response of call.responses) {
+    using chunk = response.payload;
+    assert.ok(content.subarray(at, at + chunk.length).equals(chunk.bytes));
+    at += chunk.length;
+    lengths.push(Math.round(chunk.length / CHUNK_BYTES));
+  }
+  assert.equal(at, Math.min(offset + length, content.length));
+  return lengths;
 }
 
 describe("a worker with data threads", () => {
@@ -81,6 +102,40 @@ describe("a worker with data threads", () => {
       );
       await channel.unary(BlockWorker.methods.RemoveBlock, { blockId });
       await assert.rejects(readBlock(channel, whole), { status: "NOT_FOUND" });
+    }));
+
+  test("sends long chunks, but not just after a seek, when memory is short, or to Alluxio", () =>
+    withWorker(async (fixture) => {
+      const { channel } = fixture;
+      await store(fixture);
+      assert.deepEqual(await longChunks(channel, whole), [4, 4, 4, 1]);
+      const afterSeek = await longChunks(channel, { ...whole, offset: CHUNK_BYTES });
+      assert.deepEqual(afterSeek, [1, 1, 1, 1, 1, 1, 1, 1, 4, 0]);
+      const call = await channel.bidi(BlockWorker.methods.ReadBlock);
+      call.send({ ...whole, chunkSize: LONG_CHUNK_BYTES });
+      for await (const { chunk } of call.responses)
+        assert.ok((chunk?.data?.length ?? Infinity) <= CHUNK_BYTES);
+      using _ = dataPlane().pool.allocate(300 * CHUNK_BYTES);
+      assert.equal(Math.max(...(await longChunks(channel, whole))), 1);
+    }));
+
+  test("sends any ranges of a partly cached block in long chunks", () =>
+    withWorker(async ({ channel, ufsFolder }) => {
+      const ufsPath = join(ufsFolder, "file");
+      mkdirSync(ufsFolder, { recursive: true });
+      writeFileSync(ufsPath, content);
+      const openUfsBlockOptions = { ufsPath, mountId: 1n, blockSize: content.length };
+      const range = fc.record({
+        offset: fc.oneof(fc.constant(0), fc.nat(content.length - 1)),
+        length: fc.integer({ min: 1, max: content.length }),
+      });
+      let fileId = 1n;
+      const property = fc.asyncProperty(fc.array(range, { maxLength: 4 }), async (ranges) => {
+        const block = { blockId: blockIdOf(++fileId, 0), openUfsBlockOptions };
+        await Promise.all(ranges.map((one) => longChunks(channel, { ...block, ...one })));
+        await longChunks(channel, { ...whole, ...block });
+      });
+      await fc.assert(property, { numRuns: 10, seed: 1 });
     }));
 
   test("goes on from the under store after a damaged page, or reports the loss", () =>
@@ -131,6 +186,19 @@ describe("a worker with data threads", () => {
       await assert.rejects(plain, /encrypted connections only/);
     };
     await withWorker(work, { tls });
+  });
+});
+
+test("top names the threads that limit a client", async (t) => {
+  const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  t.after(() => files.close().finally(() => cluster.stop()));
+  await files.writeFile("/file", content);
+  await cluster.until("top names them", async () => {
+    dataPlane().saturatedThreads = ["data2"];
+    assert.ok(content.equals(await files.readFile("/file")));
+    const { stdout } = await cluster.cli("top", "--once");
+    return /^Client \S+ is limited by its threads: data2\. Raise/m.test(stdout);
   });
 });
 

@@ -200,6 +200,7 @@ export class BlockReader {
   async *read(): Chunks {
     let pauseMs = ROUND_PAUSE_MIN_MS;
     this.#progressMs = performance.now();
+    this.#context.onTransfer?.();
     try {
       this.#known = await this.#sources(false);
       while (!this.#isDone) {

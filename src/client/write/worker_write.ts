@@ -77,6 +77,7 @@ export class WorkerWrite {
     command: WriteRequestCommandInit,
     isRepeat: boolean,
   ): Promise<WorkerWrite> {
+    context.onTransfer?.();
     // No signal: the file's stream must end an aborted write through `cancel` below.
     const call = await context.workerPort.bidi(address, writeBlockShape, null);
     const write = new WorkerWrite(context, addressKey(address), call);

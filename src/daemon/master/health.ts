@@ -18,7 +18,11 @@ import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
 import type { FileUsage } from "../../proto/gen/file_usage.ts";
 import type { CallContext } from "../../rpc/service.ts";
-import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
+import {
+  type ActivityQuery,
+  type ActivityReport,
+  SATURATED_THREADS,
+} from "../../telemetry/activity_report.ts";
 import type { Backlog, HealthReport, StoreHealth } from "../../telemetry/health_report.ts";
 import type { MasterStatus } from "../../web/api_types.ts";
 import { clusterMs } from "../../world/cluster_time.ts";
@@ -96,7 +100,8 @@ export class MasterHealth {
 
   /** Alluxio's clients report to the leader how their counters grew since their last report. */
   noteClient(metrics: readonly Reported[], context: CallContext): void {
-    for (const { name, value = 0 } of metrics) {
+    for (const { name, value = 0, tags } of metrics) {
+      if (name === SATURATED_THREADS) this.usage.noteSaturated(context, tags.get("threads") ?? "");
       if (name !== "BytesReadLocal" || !Number.isSafeInteger(value) || value < 0) continue;
       this.#clientBytes += value;
       this.activity.addShortCircuit(value);
@@ -134,7 +139,8 @@ export class MasterHealth {
       }))
       .filter(({ path, requests }) => requests > 0 && viewer.maySee(path));
     const saturated = this.#parts.workerHealth.saturated();
-    return { atMs: this.#world.clock.wallMs(), ...tables, stores, saturated };
+    const saturatedClients = this.usage.saturated.of(viewer.user);
+    return { atMs: this.#world.clock.wallMs(), ...tables, stores, saturated, saturatedClients };
   }
 
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */

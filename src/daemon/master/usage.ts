@@ -8,6 +8,7 @@ import { isRockpoolError } from "../../common/errors.ts";
 import type { InodeId, WorkerId } from "../../common/ids.ts";
 import { parsePath } from "../../common/path.ts";
 import type { Reported } from "../../master/health/activity.ts";
+import { SaturatedClients } from "../../master/health/saturated_clients.ts";
 import { PATH_CHARS_MAX, UsageHistory } from "../../master/health/usage_history.ts";
 import {
   ADMINISTRATOR,
@@ -59,6 +60,7 @@ function subjectOf({ command, source, fileId }: WatchedCall): InodeId | string |
 
 export class MasterUsage {
   readonly history: UsageHistory;
+  readonly saturated: SaturatedClients;
   readonly #parts: MasterParts;
   readonly #names = new ClientNames();
   /** The last window of each worker of 0.4.0, whose heartbeats repeat it. */
@@ -71,6 +73,7 @@ export class MasterUsage {
 
   constructor(world: World, parts: MasterParts) {
     this.#parts = parts;
+    this.saturated = new SaturatedClients(world.clock);
     this.history = new UsageHistory(world, (id) => readOr(null, () => this.#directoryOf(id)));
   }
 
@@ -96,6 +99,10 @@ export class MasterUsage {
   noteShortCircuit({ peer, caller }: CallContext, bytes: number): void {
     const { name } = this.#names.of(peer, caller?.user, caller?.via);
     if (bytes > 0) this.history.at(name, REPORTED_READ, null).localBytes += bytes;
+  }
+
+  noteSaturated({ peer, caller }: CallContext, threadNames: string): void {
+    this.saturated.note(this.#names.of(peer, caller?.user, caller?.via).name, threadNames);
   }
 
   endPeriod(): void {

@@ -37,14 +37,16 @@ function cellsOf(row: UsageRow): readonly string[] {
   ];
 }
 
-function remedyOf(threads: readonly string[]): string {
-  return threads.includes("main")
-    ? "Add workers, or set rockpool.data.threads if it has no data threads"
+/** @param scaleOut the remedy when no further thread helps */
+function saturationLine(subject: string, threads: readonly string[], scaleOut: string): string {
+  const remedy = threads.includes("main")
+    ? `${scaleOut}, or set rockpool.data.threads if it has no data threads`
     : "Raise rockpool.data.threads if it has idle cores";
+  return visible(`${subject} is limited by its threads: ${threads.join(", ")}. ${remedy}`);
 }
 
 export function linesOf(report: ActivityReport): readonly string[] {
-  const { durationMs, onlyUser, stores, saturated = [] } = report;
+  const { durationMs, onlyUser, stores, saturated = [], saturatedClients = [] } = report;
   const whose = onlyUser === null ? "" : `, clients of ${onlyUser} only`;
   const requests = stores.map(({ path, requests }) => `${requests} for ${path}`).join(", ");
   const rows = TABLES.filter(([table]) => report[table].length > 0).flatMap(([table, head]) => [
@@ -56,10 +58,9 @@ export function linesOf(report: ActivityReport): readonly string[] {
     visible(
       `Last ${Math.round(durationMs / 1000)} s${whose}. Store requests: ${requests || "none"}`,
     ),
-    ...saturated.map(({ worker, threads }) =>
-      visible(
-        `Worker ${worker} is limited by its threads: ${threads.join(", ")}. ${remedyOf(threads)}`,
-      ),
+    ...saturated.map((one) => saturationLine(`Worker ${one.worker}`, one.threads, "Add workers")),
+    ...saturatedClients.map((one) =>
+      saturationLine(`Client ${one.client}`, one.threads, "Add mounts or gateways"),
     ),
     ...(rows.length === 0 ? ["No activity"] : aligned(rows)),
   ];
