@@ -1,26 +1,35 @@
 /**
- * The CPU that a GB costs on each way through a mount, with `rockpool.core=wasm` and `js`, and with
- * data threads. "All" sums the mount and the workers. "Main" is the busiest of their main threads,
- * which limits a host with many cores. The bucket is MinIO, over plain HTTP. Needs Python.
+ * The CPU that a GB costs on each way through a mount: with `rockpool.core=wasm` and `js`, with data
+ * threads, and through rclone. One program reads or writes one file. The bucket is MinIO behind TLS.
+ * Needs Python, and rclone or micromamba.
  *
- * `node scripts/bench.mjs bytes [--only=wasm,js,threads] [--mib=512] [--rounds=3]`
+ * `node scripts/bench.mjs bytes [--only=rclone,wasm,js,threads] [--mib=1024] [--rounds=3]`
  * @module
  */
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { createServer } from "node:tls";
 import { promisify } from "node:util";
 import { FileSystem } from "../src/client/file_system.ts";
+import { TestCertificates } from "../src/tls/certificate_fixture.ts";
+import { CA_FILE } from "../src/tls/certificates.ts";
+import { poll } from "../src/world/waiting.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import { BUCKET, bucketSettings } from "../test/services/cold_data.ts";
 import { startMinio } from "../test/services/minio_server.ts";
-import { chosen, figure, numberFlag, percentile, printTable, saveResults } from "./harness.ts";
+import { ACCESS_KEY, SECRET_KEY } from "../test/services/s3_servers.ts";
+import { rclone } from "./cold/systems.ts";
+import { chosen, figure, numberFlag, printTable, saveResults } from "./harness.ts";
 import { type Defer, withCleanUp } from "./hot_paths/systems.ts";
 
-const FILE_BYTES = numberFlag("mib", 512) * 2 ** 20;
+const FILE_BYTES = numberFlag("mib", 1024) * 2 ** 20;
 const ROUNDS = numberFlag("rounds", 3);
 const SETUPS = {
   wasm: ["rockpool.core=wasm", "rockpool.data.threads=0"],
@@ -40,32 +49,100 @@ os.fsync(file.fileno())`,
 };
 
 /** CPU seconds for a GB. */
-type Cost = { readonly all: number; readonly main: number };
+type Cost = {
+  /** The mount and the workers. */
+  readonly all: number;
+  readonly mount: number;
+  /** The busiest main thread, which limits a host with many cores. */
+  readonly main: number;
+  /** The busiest thread of any kind. */
+  readonly busiest: number;
+};
+/** The first process is the mount's. */
+type Mounted = { readonly file: string; readonly pids: readonly number[] };
 const costs: Record<string, Record<string, Cost>> = {};
 
-function secondsOf(statPath: string): number {
-  const fields = readFileSync(statPath, "utf8").split(") ")[1]?.split(" ") ?? [];
-  return (Number(fields[11]) + Number(fields[12])) / 100;
+function threadsOf(pid: number) {
+  return readdirSync(`/proc/${pid}/task`).map((task) => {
+    const nanoseconds = Number.parseFloat(
+      readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8"),
+    );
+    return { pid, id: Number(task), cost: nanoseconds / FILE_BYTES };
+  });
 }
 
-async function costOf(pids: readonly number[], program: string, path: string): Promise<Cost> {
-  const meter = (pathOf: (pid: number) => string) => {
-    const earlier = pids.map((pid) => secondsOf(pathOf(pid)));
-    return () =>
-      pids.map((pid, at) => (secondsOf(pathOf(pid)) - (earlier[at] ?? 0)) / (FILE_BYTES / 1e9));
+async function costOf({ file, pids }: Mounted, program: string): Promise<Cost> {
+  const earlier = new Map(pids.flatMap(threadsOf).map(({ id, cost }) => [id, cost]));
+  await promisify(execFile)("python3", ["-c", program, file]);
+  const threads = pids.flatMap(threadsOf);
+  const spentBy = (some: typeof threads) =>
+    some.map(({ id, cost }) => cost - (earlier.get(id) ?? 0));
+  const sum = (costs: number[]) => costs.reduce((total, one) => total + one);
+  return {
+    all: sum(spentBy(threads)),
+    mount: sum(spentBy(threads.filter(({ pid }) => pid === pids[0]))),
+    main: Math.max(...spentBy(threads.filter(({ pid, id }) => pid === id))),
+    busiest: Math.max(...spentBy(threads)),
   };
-  const [all, main] = [
-    meter((pid) => `/proc/${pid}/stat`),
-    meter((pid) => `/proc/${pid}/task/${pid}/stat`),
-  ];
-  await promisify(execFile)("python3", ["-c", program, path]);
-  return { all: all().reduce((sum, one) => sum + one), main: Math.max(...main()) };
 }
 
-/** A cluster with one file in its bucket, and a way to start further daemons on named hosts. */
-async function start(definitions: readonly string[], defer: Defer) {
+/** A step keeps its median round. One more round before them warms the code. */
+function stepsOf(setup: string) {
+  return async (way: string, mounted: Mounted, program: string, prepare = async () => {}) => {
+    const rounds: Cost[] = [];
+    for (let round = 0; round <= ROUNDS; round++) {
+      await prepare();
+      rounds.push(await costOf(mounted, program));
+    }
+    const median = rounds.slice(1).sort((one, other) => one.all - other.all)[ROUNDS >> 1] as Cost;
+    costs[way] = { ...costs[way], [setup]: median };
+  };
+}
+
+/** A bucket with one file. Processes that start later trust it. @returns its endpoint */
+async function startBucket(defer: Defer): Promise<string> {
   const minio = await startMinio(BUCKET);
   defer(() => minio.stop());
+  await minio.client.putObject({ Bucket: BUCKET, Key: "file", Body: randomBytes(FILE_BYTES) });
+  const certificates = await TestCertificates.make();
+  defer(() => certificates.remove());
+  const ca = join(certificates.folder(null), CA_FILE);
+  Object.assign(process.env, { NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: ca, AWS_CA_BUNDLE: "" });
+  const proxy = createServer(await certificates.issue(), (socket) =>
+    pipeline(socket, connect(minio.port, "127.0.0.1"), socket, () => {}),
+  );
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  defer(() => proxy.close());
+  return `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+async function measureRclone(endpoint: string, defer: Defer): Promise<void> {
+  const home = mkdtempSync(join(tmpdir(), "rclone-"));
+  defer(() => rm(home, { recursive: true }));
+  async function mountWith(cacheMode: string): Promise<Mounted> {
+    const folder = join(home, cacheMode);
+    mkdirSync(folder);
+    const child = spawn(rclone(), [
+      ...["mount", `:s3:${BUCKET}`, folder, "--config=", "--use-server-modtime"],
+      ...["--s3-provider=Minio", `--s3-endpoint=${endpoint}`, "--max-read-ahead=1M"],
+      ...[`--s3-access-key-id=${ACCESS_KEY}`, `--s3-secret-access-key=${SECRET_KEY}`],
+      ...[`--vfs-cache-mode=${cacheMode}`, `--cache-dir=${home}/cache`],
+    ]);
+    defer(() => child.kill() && once(child, "exit"));
+    await poll(() => readFileSync("/proc/mounts", "utf8").includes(folder), {
+      everyMs: 100,
+      timeoutMs: 30_000,
+    });
+    return { file: join(folder, "file"), pids: [child.pid ?? 0] };
+  }
+  const [step, uncached] = [stepsOf("rclone"), await mountWith("off")];
+  await step("cold", uncached, PROGRAMS.read);
+  await step("cached here", await mountWith("full"), PROGRAMS.read);
+  await step("write and `fsync`", { ...uncached, file: `${uncached.file}.new` }, PROGRAMS.write);
+}
+
+/** A cluster on the bucket, and a way to start further daemons on named hosts. */
+async function start(endpoint: string, definitions: readonly string[], defer: Defer) {
   const cluster = await LocalCluster.start({
     masters: 1,
     workers: 1,
@@ -80,9 +157,8 @@ async function start(definitions: readonly string[], defer: Defer) {
   defer(() => cluster.stop());
   const files = await FileSystem.connect({ masters: cluster.masters });
   defer(() => files.close());
-  const settings = Object.entries(bucketSettings(`http://127.0.0.1:${minio.port}`)).slice(1);
+  const settings = Object.entries(bucketSettings(endpoint)).slice(1);
   await files.mount("/bucket", `s3://${BUCKET}/`, { properties: new Map(settings) });
-  await files.writeFile("/bucket/file", randomBytes(FILE_BYTES), { writeType: "THROUGH" });
   async function daemon(name: string, words: readonly string[], own: readonly string[]) {
     const home = join(cluster.dir, name);
     mkdirSync(join(home, "mount"), { recursive: true });
@@ -98,8 +174,12 @@ async function start(definitions: readonly string[], defer: Defer) {
   return { cluster, files, daemon };
 }
 
-async function measureSetup(setup: keyof typeof SETUPS, defer: Defer): Promise<void> {
-  const { cluster, files, daemon } = await start(SETUPS[setup], defer);
+async function measureSetup(
+  setup: keyof typeof SETUPS,
+  endpoint: string,
+  defer: Defer,
+): Promise<void> {
+  const { cluster, files, daemon } = await start(endpoint, SETUPS[setup], defer);
   async function mountOn(host: string) {
     const folder = join(cluster.dir, host, "mount");
     const pid = await daemon(
@@ -109,24 +189,7 @@ async function measureSetup(setup: keyof typeof SETUPS, defer: Defer): Promise<v
     );
     return { file: join(folder, "file"), pids: [pid, cluster.pid("worker", 1)] };
   }
-  async function step(
-    way: string,
-    { file, pids }: typeof here,
-    program: string,
-    prepare = async () => {},
-  ) {
-    const rounds: Cost[] = [];
-    for (let round = 0; round <= ROUNDS; round++) {
-      await prepare();
-      rounds.push(await costOf(pids, program, file));
-    }
-    const median = (key: keyof Cost) =>
-      percentile(
-        rounds.slice(1).map((cost) => cost[key]),
-        0.5,
-      );
-    costs[way] = { ...costs[way], [setup]: { all: median("all"), main: median("main") } };
-  }
+  const step = stepsOf(setup);
   const [here, elsewhere] = [await mountOn("first"), await mountOn("second")];
   const cachedCount = async () =>
     (await files.getStatus("/bucket/file")).blocks.filter(({ locations }) => locations.length > 0)
@@ -166,13 +229,23 @@ async function measureSetup(setup: keyof typeof SETUPS, defer: Defer): Promise<v
   await step("cached on a peer", { ...relayed, pids: [...relayed.pids, own] }, PROGRAMS.read);
 }
 
-const setups = chosen("only", ["wasm", "js", "threads"] as const);
-for (const setup of setups) await withCleanUp((defer) => measureSetup(setup, defer));
+const setups = chosen("only", ["rclone", "wasm", "js", "threads"] as const);
+await withCleanUp(async (deferToEnd) => {
+  const endpoint = await startBucket(deferToEnd);
+  for (const setup of setups)
+    await withCleanUp((defer) =>
+      setup === "rclone" ? measureRclone(endpoint, defer) : measureSetup(setup, endpoint, defer),
+    );
+});
 printTable(
-  ["one file, CPU s/GB: all / main", ...setups],
+  ["CPU s/GB: all / mount / main / busiest", ...setups],
   Object.entries(costs).map(([way, bySetup]) => [
     way,
-    ...Object.values(bySetup).map(({ all, main }) => `${figure(all)} / ${figure(main)}`),
+    ...setups.map((setup) =>
+      Object.values(bySetup[setup] ?? {})
+        .map((cost) => figure(cost))
+        .join(" / "),
+    ),
   ]),
 );
 saveResults("bytes", { costs }, ["only"]);

@@ -53,7 +53,7 @@ export function fromConda(name: string, packages: readonly string[]): string {
   return join(prefix, "bin");
 }
 
-function rclone(): string {
+export function rclone(): string {
   return isRunnable("rclone", "version")
     ? "rclone"
     : join(fromConda("rclone", ["rclone"]), "rclone");
