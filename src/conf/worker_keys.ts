@@ -122,7 +122,7 @@ export const WorkerKeys = {
   }),
   isRelayed: keySpec("rockpool.worker.fetch.relay.enabled", BOOLEAN, "true", {
     scope: "WORKER",
-    doc: "Whether cold reads of Java clients are relayed to the one worker that owns their block",
+    doc: "Whether Java clients read through this worker, which gets blocks from the workers that own them",
   }),
   handoverRate: keySpec("rockpool.worker.handover.rate", DATASIZE, "100MB", {
     scope: "WORKER",

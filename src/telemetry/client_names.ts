@@ -14,7 +14,7 @@ export type NamedClient = {
   readonly via: string | null;
 };
 
-function hostOf(peer: string): string {
+export function hostOfPeer(peer: string): string {
   const host = peer.replace(/:\d+$/, "").replace(/^\[(?:::ffff:)?|\]$/g, "");
   return host === "::1" ? "127.0.0.1" : host;
 }
@@ -32,7 +32,7 @@ export class ClientNames {
   of(peer: string, user = "", via: string | null = null): NamedClient {
     const known = this.#byPeer.get(peer);
     if (known?.user === user && known.via === via) return known;
-    const host = known?.host ?? hostOf(peer);
+    const host = known?.host ?? hostOfPeer(peer);
     const client = { name: `${user}@${host}${via === null ? "" : `/${via}`}`, user, host, via };
     this.#byPeer.set(peer, client);
     return client;

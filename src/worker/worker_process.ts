@@ -447,8 +447,9 @@ async function open(
     saturatedThreads: dataPlane().saturatedThreads,
   });
   const placementId = new PlacementId(foldersOf(options));
+  const isRelay = alluxioRoutingOf(options) === Routing.COPY;
   sync = syncWith(
-    { ...options, metrics, usage, isDecommissioned, placementId, condition },
+    { ...options, metrics, usage, isDecommissioned, placementId, isRelay, condition },
     { leader, store, home, world, onEvent },
     address,
   );
@@ -526,7 +527,10 @@ function alluxioRoutingOf({ fetch }: WorkerOptions): Routing {
 
 function syncWith(
   options: WorkerOptions &
-    Pick<MasterLinkOptions, "metrics" | "usage" | "isDecommissioned" | "placementId" | "condition">,
+    Pick<
+      MasterLinkOptions,
+      "metrics" | "usage" | "isDecommissioned" | "placementId" | "isRelay" | "condition"
+    >,
   deps: {
     readonly leader: Leader;
     readonly store: BlockStore;

@@ -268,6 +268,7 @@ function fakeMasters(
     reverseResolve: note("reverseResolve", Promise.resolve(parsePath("/x"))),
   };
   const blocks: BlockMaster = {
+    relaysAt: () => [],
     workerIdOf: note("workerIdOf", 7n as WorkerId),
     beginRegistration(id, worker) {
       fake.calls.push(["begin", id, worker]);

@@ -98,6 +98,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.BlockHeartbeatPOptions 1011 usage repeated rockpool.usage.FileUsage -",
   "field alluxio.grpc.block.RegisterWorkerPOptions 1000 isDecommissioned optional bool -",
   "field alluxio.grpc.block.RegisterWorkerPOptions 1001 placementId optional int64 -",
+  "field alluxio.grpc.block.RegisterWorkerPOptions 1002 isRelay optional bool -",
   "field alluxio.grpc.block.WorkerInfo 1000 placementId optional int64 -",
   "field alluxio.grpc.block.WorkerInfo 1001 ejection optional string -",
   "field alluxio.grpc.block.GetWorkerInfoListPOptions 1000 includesEjected optional bool -",

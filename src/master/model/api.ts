@@ -587,6 +587,8 @@ export interface BlockMaster extends BlockLocations {
       /** Default: one second. */
       readonly heartbeatIntervalMs?: number | undefined;
       readonly placementId?: bigint | undefined;
+      /** The IP address from which it registers, if it relays for Alluxio's clients. */
+      readonly relayIp?: string;
     },
   ): WorkerRegistration;
   heartbeat(
@@ -634,6 +636,8 @@ export interface BlockMaster extends BlockLocations {
     readonly lengths: readonly (number | null)[];
   };
   getBlockInfo(blockId: BlockId): Promise<BlockInfo>;
+  /** The workers on a host that relay for Alluxio's clients; none if one of them is impaired. */
+  relaysAt(ip: string): readonly WorkerId[];
   /** Live workers first, then lost ones. */
   workers(): readonly WorkerInfo[];
 }

@@ -21,6 +21,7 @@ import {
 import type { Outbound, ServiceTable } from "../../rpc/service.ts";
 import { aclActionFromWire, aclEntryFromWire } from "../../rpc/wire_acl.ts";
 import { bitsFromWire, modeFromWire } from "../../rpc/wire_mode.ts";
+import { hostOfPeer } from "../../telemetry/client_names.ts";
 import type {
   CompleteFileOptions,
   FileInfo,
@@ -32,6 +33,7 @@ import type {
 } from "../model/api.ts";
 import { encodeInfos, encodePage, withEncodedAnswers } from "./file_info_codec.ts";
 import { jobMethods } from "./jobs.ts";
+import { isOpenByAlluxio, withoutRemoteLocations } from "./local_relay.ts";
 import {
   callOf,
   leaderChange,
@@ -114,7 +116,9 @@ function reads(ports: MasterServicePorts) {
             ...(options?.watch === undefined ? {} : { watch: options.watch }),
           },
         );
-        return encodeInfos([info]);
+        if (!isOpenByAlluxio(options)) return encodeInfos([info]);
+        const localRelays = () => ports.blocks.relaysAt(hostOfPeer(context.peer));
+        return encodeInfos([withoutRemoteLocations(info, localRelays)]);
       },
     ),
     leaderUnary(ports, methods.Exists, async ({ path, options }, context) => ({

@@ -26,6 +26,7 @@ import {
 import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
 import { bidi, ENCODED, type ServiceTable, unary } from "../../rpc/service.ts";
 import { SharedAnswer } from "../../rpc/shared_answer.ts";
+import { hostOfPeer } from "../../telemetry/client_names.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
 import { RegistrationQueue } from "../workers/registration_queue.ts";
@@ -191,32 +192,35 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
         allowed: true,
         expiryMs: ports.nowMs() + LEASE_MS,
       })),
-      unary(methods.RegisterWorker, (request) => {
-        const registration = begin(blocks, request);
+      unary(methods.RegisterWorker, (request, { peer }) => {
+        const registration = begin(blocks, request, peer);
         addBlocks(registration, request);
         registration.finish();
         noteStanding(ports, request);
         noteConfiguration(ports, request);
         return {};
       }),
-      bidi({ ...methods.RegisterWorkerStream, request: ENCODED }, async (requests, out) => {
-        const inTurn = registrations.join();
-        let begun: Begun | null = null;
-        for await (const bytes of requests) {
-          const before: Begun | null = begun;
-          // Batches wait undecoded, which takes a fraction of the memory.
-          begun = await inTurn(() =>
-            addBatch(blocks, before, methods.RegisterWorkerStream.request.decode(bytes)),
-          );
-          if (!out.send({})) await out.drained();
-        }
-        // If the stream was interrupted, the loop above has thrown: a partial registration is never
-        // used.
-        if (begun === null) return;
-        begun.registration.finish();
-        noteStanding(ports, begun.head);
-        noteConfiguration(ports, begun.head);
-      }),
+      bidi(
+        { ...methods.RegisterWorkerStream, request: ENCODED },
+        async (requests, out, { peer }) => {
+          const inTurn = registrations.join();
+          let begun: Begun | null = null;
+          for await (const bytes of requests) {
+            const before: Begun | null = begun;
+            // Batches wait undecoded, which takes a fraction of the memory.
+            begun = await inTurn(() =>
+              addBatch(blocks, before, methods.RegisterWorkerStream.request.decode(bytes), peer),
+            );
+            if (!out.send({})) await out.drained();
+          }
+          // If the stream was interrupted, the loop above has thrown: a partial registration is never
+          // used.
+          if (begun === null) return;
+          begun.registration.finish();
+          noteStanding(ports, begun.head);
+          noteConfiguration(ports, begun.head);
+        },
+      ),
       unary(methods.BlockHeartbeat, (request) => {
         const command = commandOf(heartbeat(blocks, request));
         noteStanding(ports, request);
@@ -312,7 +316,11 @@ function noteStanding(
   blocks.setStanding(workerIdFromWire(workerId), options?.isDecommissioned === true);
 }
 
-function begin(blocks: BlockMaster, request: RegisterWorkerPRequest): WorkerRegistration {
+function begin(
+  blocks: BlockMaster,
+  request: RegisterWorkerPRequest,
+  peer: string,
+): WorkerRegistration {
   const { options, totalBytesOnTiers, usedBytesOnTiers, storageTiers } = request;
   if (storageTiers.length === 0)
     throw new RockpoolError("INVALID_ARGUMENT", "A registration begins with the worker's tiers");
@@ -327,6 +335,7 @@ function begin(blocks: BlockMaster, request: RegisterWorkerPRequest): WorkerRegi
     buildRevision: options?.buildVersion?.revision ?? "",
     vcpuCount: options?.numVCpu ?? 0,
     ...(options?.placementId !== undefined && { placementId: options.placementId }),
+    ...(options?.isRelay === true && { relayIp: hostOfPeer(peer) }),
     heartbeatIntervalMs: parseDurationMs(interval?.value ?? "") ?? undefined,
   });
 }
@@ -360,9 +369,10 @@ function addBatch(
   blocks: BlockMaster,
   before: Begun | null,
   request: RegisterWorkerPRequest,
+  peer: string,
 ): Begun {
   const begun = before ?? {
-    registration: begin(blocks, request),
+    registration: begin(blocks, request, peer),
     head: { ...request, currentBlocks: [], currentBlocksOnTiers: new Map() },
   };
   addBlocks(begun.registration, request);

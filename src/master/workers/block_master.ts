@@ -485,6 +485,17 @@ class BlockMasterOfReports implements SoftBlockMaster {
     if (orphans.length > 0) this.#onEvent({ kind: "orphansFound", blockCount: orphans.length });
   }
 
+  relaysAt(ip: string): readonly WorkerId[] {
+    const relays: WorkerId[] = [];
+    for (const { worker } of this.#holdings.values()) {
+      if (worker.relayIp !== ip) continue;
+      const isEjected = this.#ejectionOf(worker.id) !== undefined;
+      if (isEjected || worker.isDecommissioned || this.#registry.isSilent(worker)) return [];
+      relays.push(worker.id);
+    }
+    return relays;
+  }
+
   workers(): readonly WorkerInfo[] {
     this.#expire();
     return this.#registry.list().map((worker) => {

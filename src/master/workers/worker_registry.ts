@@ -14,6 +14,7 @@
  * @module
  */
 import { createHash } from "node:crypto";
+import { isIPv4 } from "node:net";
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { WorkerId } from "../../common/ids.ts";
@@ -42,6 +43,8 @@ export type Worker = {
    */
   address: WorkerNetAddress;
   placementId?: bigint | undefined;
+  /** The IP address of its host, if it relays for Alluxio's clients. */
+  relayIp?: string | undefined;
   state: "known" | "live" | "lost";
   /** As last reported by the worker: it serves its blocks, and gets no new ones. */
   isDecommissioned: boolean;
@@ -143,11 +146,14 @@ export class WorkerRegistry {
       readonly tiers: readonly TierUsage[];
       readonly heartbeatIntervalMs?: number | undefined;
       readonly placementId?: bigint | undefined;
+      readonly relayIp?: string;
     },
   ): void {
     const { tiers, buildVersion, buildRevision, vcpuCount } = facts;
     worker.state = "live";
     worker.placementId = facts.placementId;
+    const { host } = worker.address;
+    worker.relayIp = facts.relayIp !== undefined && isIPv4(host) ? host : facts.relayIp;
     worker.tiers = [...tiers];
     // Faster heartbeats do not make the pauses of a busy machine shorter.
     worker.heartbeatIntervalMs = Math.max(HEARTBEAT_INTERVAL_MS, facts.heartbeatIntervalMs ?? 0);

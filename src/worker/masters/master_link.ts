@@ -84,6 +84,8 @@ export type MasterLinkOptions = {
   /** Whether the masters should place new blocks on other workers. */
   readonly isDecommissioned: () => boolean;
   readonly placementId?: PlacementId;
+  /** Whether Alluxio's clients on this host should read remote blocks through this worker. */
+  readonly isRelay?: boolean;
 };
 
 export class MasterLink {
@@ -386,6 +388,7 @@ export class MasterLink {
         numVCpu: vcpuCount,
         configs: configuration,
         placementId,
+        isRelay: this.#options.isRelay,
         isDecommissioned: this.#options.isDecommissioned(),
       },
     };

@@ -61,7 +61,9 @@ export class Router {
     const { isOfAlluxio, sourceId, position } = request;
     const asked = isOfAlluxio ? alluxioRouting : request.routing;
     if (asked === Routing.CHILD) return this.#forChild(block, position);
-    const routing = block.isCached ? asked : Routing.DIRECT;
+    // An owner would cache the block. But the masters have not told this client of the holders.
+    const uncached = isOfAlluxio && asked === Routing.COPY ? Routing.OWNER : Routing.DIRECT;
+    const routing = block.isCached ? asked : uncached;
     if (routing !== Routing.DIRECT) await members.prepare();
     return this.#routed(
       isOfAlluxio ? { ...block, nextRouting: routing } : block,

@@ -2,6 +2,8 @@ import alluxio.AlluxioURI;
 import alluxio.client.file.FileInStream;
 import alluxio.client.file.FileSystem;
 import alluxio.grpc.ListStatusPOptions;
+import alluxio.grpc.OpenFilePOptions;
+import alluxio.grpc.ReadPType;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
@@ -13,7 +15,7 @@ import java.util.zip.CRC32;
 
 /**
  * Reads with Alluxio's unmodified client. Answers each line "WORK PATH COUNT" with a number: the sum
- * of the CRC-32 of each file's bytes that were read, or the number of listed files.
+ * of the CRC-32 of each file's bytes that were read, or the number of listed files or located blocks.
  */
 public class ColdReads {
   static final int MIB = 1 << 20;
@@ -44,6 +46,9 @@ public class ColdReads {
     return switch (work) {
       case "same" -> sum(count, number -> whole(path + "/0"));
       case "each" -> sum(count, number -> whole(path + "/" + number));
+      case "uncached" -> whole(path + "/0", OpenFilePOptions.newBuilder().setReadType(ReadPType.NO_CACHE).build());
+      case "located" -> files.getStatus(new AlluxioURI(path + "/0")).getFileBlockInfos()
+          .stream().filter(block -> !block.getBlockInfo().getLocations().isEmpty()).count();
       case "footers" -> sum(count, number -> parts(path + "/" + number, true));
       case "seeks" -> sum(count, number -> parts(path + "/" + number, false));
       case "list" -> files
@@ -65,9 +70,13 @@ public class ColdReads {
   }
 
   static long whole(String path) throws Exception {
+    return whole(path, OpenFilePOptions.getDefaultInstance());
+  }
+
+  static long whole(String path, OpenFilePOptions options) throws Exception {
     CRC32 crc = new CRC32();
     byte[] buffer = BUFFER.get();
-    try (FileInStream in = files.openFile(new AlluxioURI(path))) {
+    try (FileInStream in = files.openFile(new AlluxioURI(path), options)) {
       for (int got; (got = in.read(buffer)) > 0; ) crc.update(buffer, 0, got);
     }
     return crc.getValue();

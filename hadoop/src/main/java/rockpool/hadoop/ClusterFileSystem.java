@@ -77,10 +77,11 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
     }
   }
 
-  /** Checks that a file may be read. */
+  /** Checks that a file may be read. By these options the masters recognize an open. */
   URIStatus readable(Path path) throws IOException {
     URIStatus status = Call.translated(() ->
-        mFileSystem.getStatus(getAlluxioPath(path), GetStatusPOptions.newBuilder().setAccessMode(Bits.READ).build()));
+        mFileSystem.getStatus(getAlluxioPath(path),
+            GetStatusPOptions.newBuilder().setAccessMode(Bits.READ).setUpdateTimestamps(true).build()));
     if (status.isFolder() || !status.isCompleted()) {
       throw new FileNotFoundException(path + (status.isFolder() ? " is a directory" : " is still being written"));
     }
