@@ -110,7 +110,16 @@ function trackDescriptors(): void {
   fs.closeSync = (fd) => (closers.get(fd) ?? closeSync)(fd);
 }
 
+/** Workers report their link's traffic, which would be that of the real host. */
+function hideTraffic(): void {
+  const readFileSync = fs.readFileSync as Call;
+  Reflect.set(fs, "readFileSync", (...values: unknown[]) =>
+    values[0] === "/proc/net/dev" ? "" : readFileSync(...values),
+  );
+}
+
 export function virtualizeFiles(): void {
+  hideTraffic();
   trackDescriptors();
   const fstatSync = fs.fstatSync as Call;
   Reflect.set(fs, "fstatSync", (...values: unknown[]) => withVirtualTimes(fstatSync(...values)));
