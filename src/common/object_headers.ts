@@ -33,6 +33,9 @@ export const INCIDENTAL_METADATA: readonly string[] = ["mtime", "md5chksum", "s3
 const OF_BYTES =
   /(^|[-_.])(md5(sum|chksum)?|sha-?\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)($|[-_.])/i;
 
+/** Prefix of the keys and parameters of client-side encryption. */
+const ENVELOPE = `${META}x-amz-`;
+
 export const ENCRYPTION = "x-amz-server-side-encryption";
 
 /** The headers of a new object. Without any, it gets a type by its extension. */
@@ -43,6 +46,12 @@ export type NewHeaders = {
   /** It has none of that object's bytes. */
   readonly isRewrite?: boolean | undefined;
 };
+
+/** The extended attributes of a version that inherits no headers (format: src/s3/attributes.ts). */
+export function xattrOfHeaders(headers: ObjectHeaders): ReadonlyMap<string, Uint8Array> {
+  const json = JSON.stringify({ v: 1, headers: Object.fromEntries(headers) });
+  return new Map([["rockpool.s3", new TextEncoder().encode(json)]]);
+}
 
 /** Whether a location is in a store that speaks S3's protocol. */
 export const keepsHeaders = (ufsPath: string) => /^(s3a?|gs|oss|cos|obs):/i.test(ufsPath);
@@ -58,11 +67,9 @@ export function withoutHeaders(headers: ObjectHeaders, isDropped: (name: string)
 
 export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
 
-/**
- * Any metadata or tag may describe the bytes, such as `scan=clean`. An edit keeps most of those.
- */
+/** False for a header that is known to describe the old bytes. */
 export function survivesChange(name: string, isRewrite: boolean): boolean {
-  if (isRewrite) return name !== "content-encoding" && CONTENT_HEADERS.includes(name);
+  if (isRewrite && (name === "content-encoding" || name.startsWith(ENVELOPE))) return false;
   return !(name.startsWith(META) && OF_BYTES.test(name.slice(META.length)));
 }
 

@@ -46,6 +46,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "Files of 64 MiB or more that are opened only for reading bypass the kernel's page cache, and direct I/O is asynchronous",
   }),
+  inheritsHeaders: keySpec("rockpool.mount.rewrite.keep.headers", BOOLEAN, "true", {
+    scope: "CLIENT",
+    doc: "A rewritten object keeps its headers, metadata and tags, except those known to describe the old bytes",
+  }),
   retainsWriteThrough: keySpec("rockpool.mount.write.through.replica.enabled", BOOLEAN, "true", {
     scope: "CLIENT",
     doc: "Workers keep all bytes of an open write-through, so that its program can go back to them, and the mount can restart",

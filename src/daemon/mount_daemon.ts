@@ -232,6 +232,8 @@ class MountDaemon implements Daemon {
       streams: configuration.get(MountKeys.streams),
       followsRewrites: configuration.get(MountKeys.followsRewrites),
       retainsWriteThrough: configuration.get(MountKeys.retainsWriteThrough),
+      memoryBytes: dataPlane().pool.capacityBytes,
+      inheritsHeaders: configuration.get(MountKeys.inheritsHeaders),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
         label: `${hostname()}:${this.#folder}`,

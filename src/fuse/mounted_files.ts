@@ -12,6 +12,7 @@ import { lengthOfAll, Payload } from "../data_plane/payload.ts";
 import { Cluster } from "./cluster.ts";
 import { hasLostWrites, reportFailure } from "./files/handle.ts";
 import { OpenFiles } from "./files/open_files.ts";
+import { ReadBudgets } from "./files/read_budget.ts";
 import type { Spool } from "./files/scratch.ts";
 import type { Accounts } from "./host/accounts.ts";
 import { Identities } from "./host/identities.ts";
@@ -80,8 +81,12 @@ export type MountParts = {
   /** That also holds for a file that is being rewritten; default: no. */
   readonly followsRewrites?: boolean;
   readonly streams?: boolean;
+  /** The process's budget for buffers. */
+  readonly memoryBytes?: number;
   /** Default: true. */
   readonly retainsWriteThrough?: boolean;
+  /** Default: true. */
+  readonly inheritsHeaders?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
   /** For a mount that outlives its process. */
@@ -161,9 +166,11 @@ export class MountedFiles {
         kernel,
         recorder,
         commitIntervalMs,
+        readBudgets: new ReadBudgets(parts.memoryBytes),
         streams: this.#streams,
         followsRewrites: parts.followsRewrites === true,
         retainsWriteThrough: parts.retainsWriteThrough !== false,
+        inheritsHeaders: parts.inheritsHeaders !== false,
       },
       external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),

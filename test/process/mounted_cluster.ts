@@ -17,7 +17,11 @@ import { LocalCluster } from "./local_cluster.ts";
  * @param options of `rockpool mount`
  * @param hostCount how many mounts there are
  */
-export function useMount(options: readonly string[] = [], hostCount = 1, { masters = 1 } = {}) {
+export function useMount(
+  options: readonly string[] = [],
+  hostCount = 1,
+  { masters = 1, workerBytes = 1024 ** 3 } = {},
+) {
   let cluster: LocalCluster;
   let files: FileSystem;
   const folders: string[] = [];
@@ -36,7 +40,7 @@ export function useMount(options: readonly string[] = [], hostCount = 1, { maste
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
   before(async () => {
-    cluster = await LocalCluster.start({ masters, workers: 1 });
+    cluster = await LocalCluster.start({ masters, workers: 1, workerBytes });
     files = await FileSystem.connect({ masters: cluster.masters });
     while (folders.length < hostCount) {
       const folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));

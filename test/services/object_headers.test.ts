@@ -194,7 +194,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       }
     });
 
-    test("edits and renames keep them, rewrites only those of the name; other files get a type", async () => {
+    test("edits and renames keep them, rewrites all but the encoding; other files get a type", async () => {
       const kept = [
         { ContentType: "a/b", ContentEncoding: "gzip", TagCount: 1, team: "web" },
         ["k=v"],
@@ -220,8 +220,8 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
           assert.equal((await shown())["sha256"], undefined);
           await files.writeFile(`${path}.css`, Body, { isRewrite: true, writeType });
           await files.appendFile(`${path}.css`, "before the rewrite is stored");
-          const named = { ContentType: "a/b" };
-          assert.deepEqual(await inBucket(`${Key}.css`), [named, []], `rewrite of ${Key}`);
+          const named = { ContentType: "a/b", TagCount: 1, team: "web" };
+          assert.deepEqual(await inBucket(`${Key}.css`), [named, ["k=v"]], `rewrite of ${Key}`);
           assert.deepEqual(await shown(), named, `rewrite of ${Key}`);
           await files.writeFile(`${path}.css`, Body, { isOverwrite: true, writeType });
           assert.deepEqual(await inBucket(`${Key}.css`), [{ ContentType: "text/css" }, []]);

@@ -21,6 +21,8 @@ import { writeReplayable } from "../../client/write/small_files.ts";
 import { hasReason, ignoring, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { mark } from "../../common/marks.ts";
+import { typeByExtension } from "../../common/media_types.ts";
+import { xattrOfHeaders } from "../../common/object_headers.ts";
 import { instantOf, type NewAttributes, type PosixAttributes } from "../../common/posix.ts";
 import { sleep } from "../../world/waiting.ts";
 import type { Identity } from "../host/identities.ts";
@@ -48,6 +50,8 @@ export type DraftParts = {
   readonly spool: Spool;
   /** Workers keep the blocks of a write-through until its commit, so that it can be detached. */
   readonly retainsWriteThrough: boolean;
+  /** A rewritten object keeps the headers, metadata and tags of its last version. */
+  readonly inheritsHeaders: boolean;
 };
 
 export type Committed = {
@@ -78,6 +82,7 @@ export class Draft {
   readonly #view: View;
   readonly #spool: Spool;
   readonly #retainsWriteThrough: boolean;
+  readonly #inheritsHeaders: boolean;
   readonly #node: Node;
   readonly #begunMs = performance.now();
   #upload: Upload | null;
@@ -92,7 +97,7 @@ export class Draft {
 
   /** @param created the upload of a new file */
   constructor(
-    { view, spool, retainsWriteThrough }: DraftParts,
+    { view, spool, retainsWriteThrough, inheritsHeaders }: DraftParts,
     node: Node,
     author: Identity,
     created: Upload | null = null,
@@ -100,6 +105,7 @@ export class Draft {
     this.#view = view;
     this.#spool = spool;
     this.#retainsWriteThrough = retainsWriteThrough;
+    this.#inheritsHeaders = inheritsHeaders;
     this.#holder = author;
     this.#node = node;
     this.author = author;
@@ -262,7 +268,10 @@ export class Draft {
   }
 
   async #stage(options: CreateFileOptions = {}): Promise<Upload> {
-    const { upload, holder } = await this.#begin(async () => options);
+    const inherits = this.#inheritsHeaders || !this.isWhole;
+    const { upload, holder } = await this.#begin(async (_, path) =>
+      inherits ? options : { xattr: xattrOfHeaders(typeByExtension(path)), ...options },
+    );
     this.#holder = holder;
     if (this.#base !== null || this.buffer.hasSpilled) this.#makeRoomFor(upload);
     return upload;

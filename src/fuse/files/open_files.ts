@@ -26,7 +26,6 @@ import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { type Handle, handleOfRow, hasLostWrites, reportFailure, rowOfHandle } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
-import { ReadBudgets } from "./read_budget.ts";
 import { isMarkedUnfinished, requireFinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
 
@@ -62,12 +61,11 @@ export class OpenFiles {
   #lastHandle = 0;
 
   constructor(
-    parts: Omit<OpenFileParts, "onLost" | "readBudgets">,
+    parts: Omit<OpenFileParts, "onLost">,
     external: ExternalWrites,
     onLost: (path: string, error: unknown) => void,
   ) {
     this.#parts = {
-      readBudgets: new ReadBudgets(),
       onLost: ({ node }, error, isFinal) => {
         for (const handle of this.#handlesOf(node))
           if (handle.change !== "none") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReadBudget } from "./read_budget.ts";
+import { ReadBudget, ReadBudgets } from "./read_budget.ts";
 
 test("a new reader takes the buffers of idle readers, and none of active ones", () => {
   const budget = new ReadBudget(2);
@@ -20,4 +20,12 @@ test("a new reader takes the buffers of idle readers, and none of active ones", 
   active.isReading = true;
   assert.ok(budget.use(idle, 1, 60_000));
   assert.deepEqual(dropped, ["idle", "late"]);
+});
+
+test("all readers together get half of the process's memory", () => {
+  const { streams, smallFiles } = new ReadBudgets(16);
+  let grantedBytes = 0;
+  for (const budget of [streams, smallFiles])
+    while (budget.use({ isReading: true, dropBuffer() {} }, 1)) grantedBytes += 1;
+  assert.equal(grantedBytes, 8);
 });

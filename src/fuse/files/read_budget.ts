@@ -7,7 +7,7 @@
  */
 import { TransientMap } from "../../common/transient_map.ts";
 
-const MiB = 1024 * 1024;
+const TOTAL_BYTES_MAX = 256 * 1024 * 1024;
 const IDLE_MS = 2000;
 
 export interface Buffering {
@@ -49,6 +49,13 @@ export class ReadBudget {
 
 /** Separate, so that streams never cost an open small file its bytes. */
 export class ReadBudgets {
-  readonly streams = new ReadBudget(192 * MiB);
-  readonly smallFiles = new ReadBudget(64 * MiB);
+  readonly streams: ReadBudget;
+  readonly smallFiles: ReadBudget;
+
+  /** @param memoryBytes the budget of the process, of which these take at most half */
+  constructor(memoryBytes = Infinity) {
+    const totalBytes = Math.min(TOTAL_BYTES_MAX, memoryBytes / 2);
+    this.streams = new ReadBudget(0.75 * totalBytes);
+    this.smallFiles = new ReadBudget(0.25 * totalBytes);
+  }
 }

@@ -82,7 +82,7 @@ export class S3Headers implements Headers {
 
   async #inherited(key: string, old: Look, isRewrite: boolean): Promise<ObjectHeaders> {
     const headers = headersIn(Object.entries(old.headers));
-    const needsTags = !isRewrite && Number(headers.get(TAG_COUNT)) > 0;
+    const needsTags = Number(headers.get(TAG_COUNT)) > 0;
     return forNewContent(needsTags ? await this.#withTags(key, headers) : headers, isRewrite);
   }
 

@@ -16,7 +16,6 @@ const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 type Change = { readonly isRewrite: boolean; readonly rules: number };
 
 function surviving([name, value]: [string, unknown], { isRewrite }: Change): [string, unknown][] {
-  if (isRewrite && (name === "tags" || name === "meta")) return [];
   if (name !== "headers" && name !== "meta") return [[name, value]];
   const prefix = name === "meta" ? META : "";
   const kept = Object.entries(Object(value)).filter(([key]) =>
