@@ -21,6 +21,7 @@ const UPGRADES = below("test/process", "mount_upgrade released rolling_upgrade")
 const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
 /** Each round waits for elections of stopped servers. `npm run test:services` does ten. */
 const TWO_ROUNDS = { ROCKPOOL_ROUNDS: "2" };
+const THREADS = { ROCKPOOL_THREADS: "2" };
 
 /** In every run. */
 export const CORE = [
@@ -29,7 +30,7 @@ export const CORE = [
   // It tells how long clients wait for the next leader.
   { name: "failover", seconds: 130, files: ["test/failover/"], isAlone: true },
   // A starved worker misses pings, and its peers then fetch its blocks a second time.
-  { name: "fleet-counts", seconds: 60, files: ["test/services/fleet"], isAlone: true },
+  { name: "fleet-counts", seconds: 85, files: ["test/services/fleet"], isAlone: true },
   {
     name: "system-simulator",
     seconds: 540,
@@ -37,15 +38,17 @@ export const CORE = [
     node: 24,
   },
   { name: "processes", seconds: 770, files: ["test/process/"] },
-  { name: "mounts", seconds: 330, files: below("test/process", "mount lost_mount") },
+  { name: "mounts", seconds: 250, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
   // With data threads, as every host with four cores has them.
   {
     name: "threads",
-    seconds: 660,
-    env: { ROCKPOOL_THREADS: "2" },
+    seconds: 790,
+    env: THREADS,
     files: [
       ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
+      ...below("test/process", "mount_recovery mount_signals mount_threads small_files"),
+      "test/services/mount_write_through",
       ...below("test/process", "overflow overwriting s3. tiers tls workers"),
     ],
   },
@@ -104,7 +107,7 @@ export const ROTATION = [
     name: "damage",
     seconds: 150,
     files: ["test/process/damage"],
-    env: { ROCKPOOL_THREADS: "2" },
+    env: THREADS,
     watches: below("src", "journal/ kv/ worker/store/"),
   },
   {
@@ -153,7 +156,13 @@ export const ROTATION = [
     watches: [...BUCKETS, "src/s3/"],
   },
   { name: "store-events", seconds: 100, files: ["test/services/store_events"], watches: BUCKETS },
-  { name: "azure", seconds: 200, files: ["test/services/azure"], watches: ["src/ufs/azure/"] },
+  {
+    name: "azure",
+    seconds: 200,
+    files: ["test/services/azure"],
+    env: THREADS,
+    watches: ["src/ufs/azure/"],
+  },
   { name: "hdfs", seconds: 400, files: ["test/services/hdfs"], watches: ["src/ufs/hdfs/"] },
   {
     name: "kerberos",

@@ -5,7 +5,7 @@
  */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { appendFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -127,6 +127,9 @@ export class LocalCluster {
       const { stdout = "", stderr = "" } = error as { stdout?: string; stderr?: string }; // as documented for execFile
       throw new Error(`The cluster did not start: ${stdout}${stderr}`, { cause: error });
     }
+    // Mounts and gateways are started with the clients' configuration.
+    for (const line of OF_THIS_RUN)
+      await appendFile(join(dir, "conf", "alluxio-site.properties"), `${line}\n`);
     return new LocalCluster(dir, definitions);
   }
 

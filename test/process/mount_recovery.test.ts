@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { mkdir, readdir, statfs, writeFile } from "node:fs/promises";
@@ -28,6 +29,13 @@ def append_until_input(path):
     f, count = open(path, O_WRONLY | O_APPEND | O_CREAT), 0
     while not select.select([0], [], [], 0.002)[0]: write(f, b"%d\\n" % count); count += 1
     close(f)
+    return count
+def read_until_input(path, stored):
+    f, g, count = open(path, O_RDONLY), open(stored, O_RDONLY), 0
+    while not select.select([0], [], [], 0)[0]:
+        posix_fadvise(f, 0, 0, POSIX_FADV_DONTNEED)
+        for at in range(0, fstat(g).st_size, 1 << 20): assert pread(f, 1 << 20, at) == pread(g, 1 << 20, at)
+        count += 1
     return count
 chdir(sys.argv[1])
 for line in sys.stdin:
@@ -220,6 +228,23 @@ describe("a mount that recovers", { skip }, () => {
     }
     assert.deepEqual(await readdir(at("/up")), Object.keys(flags).sort());
     assert.deepEqual(await readdir((await state()).spool), []);
+  });
+
+  test("readers of large files get every byte through an upgrade and a crash", async (t) => {
+    if (mounted.log().includes("requests=failed")) return t.skip("this kernel resends nothing");
+    const readers = [];
+    for (const writeType of ["CACHE_THROUGH", "THROUGH"] as const) {
+      const [run, path] = [program(t), `/${writeType}`];
+      await mounted.files.writeFile(path, randomBytes(20_000_000), { writeType });
+      const { ufsPath } = await mounted.files.getStatus(path);
+      await run.must(`stat('.${path}')`);
+      readers.push({ run, passes: run(`read_until_input('.${path}', '${ufsPath}')`) });
+    }
+    for (const signal of [HANDOVER_SIGNAL, "SIGKILL"] as const) await replaceBy(signal);
+    for (const { run, passes } of readers) {
+      await run("0");
+      assert.match(await passes, /^[1-9]\d*$/);
+    }
   });
 
   const CHANGES = {

@@ -62,6 +62,16 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     }
   });
 
+  test("the old version stays when the mount dies after its spool has overflowed", async () => {
+    await mounted.files.writeFile("/weights", "old", { writeType: "THROUGH" });
+    const file = await open(at("/weights"), "w");
+    for (const pass of "ab") await file.write(pass.repeat(5_000_000), 0);
+    process.kill(await mounted.pid(0), "SIGKILL");
+    await assert.rejects(file.close());
+    assert.equal(await text("/weights"), "old");
+    assert.equal(await readFile((await mounted.files.getStatus("/weights")).ufsPath, "utf8"), "old");
+  });
+
   test("a write-through with a patched header needs no spool, and is stored as one version", async () => {
     await mounted.unmount(0);
     const options = [

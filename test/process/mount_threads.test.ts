@@ -96,4 +96,23 @@ describe("a mount with data threads", { skip: reasonNotToMount() }, () => {
     );
     await map();
   });
+
+  test("readers and a writer that want more than the memory budget all finish", async () => {
+    await mounted.unmount(0);
+    await mounted.mount(0, "-o", "stream", "-Drockpool.data.memory=40MB");
+    await Promise.all([writeFile(at("/copy"), CONTENT), ...Array.from({ length: 4 }, read)]);
+    assert.ok(CONTENT.equals(await mounted.files.readFile("/copy")));
+  });
+
+  test("a file of a web server is read", async (t) => {
+    const folder = join(mounted.cluster.dir, "site");
+    const content = CONTENT.subarray(0, 12 * MiB);
+    mkdirSync(folder);
+    writeFileSync(join(folder, "file"), content);
+    const server = spawn("python3", ["-um", "http.server", "-b", "127.0.0.1", "-d", folder, "0"]);
+    t.after(() => server.kill());
+    const [url] = /http:[^)]+/.exec(`${await once(server.stdout, "data")}`) ?? assert.fail();
+    await mounted.files.mount("/site", url, { isReadOnly: true });
+    assert.ok(content.equals(await readFile(at("/site/file"))));
+  });
 });
