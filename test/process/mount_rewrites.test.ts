@@ -69,7 +69,10 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     process.kill(await mounted.pid(0), "SIGKILL");
     await assert.rejects(file.close());
     assert.equal(await text("/weights"), "old");
-    assert.equal(await readFile((await mounted.files.getStatus("/weights")).ufsPath, "utf8"), "old");
+    assert.equal(
+      await readFile((await mounted.files.getStatus("/weights")).ufsPath, "utf8"),
+      "old",
+    );
   });
 
   test("a write-through with a patched header needs no spool, and is stored as one version", async () => {

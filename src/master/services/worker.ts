@@ -213,8 +213,8 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
             );
             if (!out.send({})) await out.drained();
           }
-          // If the stream was interrupted, the loop above has thrown: a partial registration is never
-          // used.
+          // If the stream was interrupted, the loop above has thrown: a partial registration is
+          // never used.
           if (begun === null) return;
           begun.registration.finish();
           noteStanding(ports, begun.head);

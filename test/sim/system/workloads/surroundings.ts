@@ -6,6 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { CreateFileOptions } from "../../../../src/client/file_system.ts";
 import { bytesOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { DAY_MS } from "../deployments.ts";
@@ -70,7 +71,7 @@ export class Surroundings implements Workload {
     const isOutvoted = !isMaster(host) || dice.setup.masters > 1;
     note(host, aheadMs);
     await sleep(COMPARED_MS);
-    const expiring = isOutvoted ? await this.#write({ ttlMs: HOUR_MS }) : null;
+    const expiring = isOutvoted ? await this.#write({ ttlMs: HOUR_MS, ttlAction: "DELETE" }) : null;
     const delayed = await this.#write({ persistWaitMs: 3000 });
     machine().clockErrorsMs.set(host, aheadMs);
     await this.#writeAndAppend(isOutvoted);
@@ -85,7 +86,7 @@ export class Surroundings implements Workload {
     if (expiring !== null) await this.#files.delete(expiring);
   }
 
-  async #write(options: { ttlMs?: number; persistWaitMs?: number } = {}): Promise<string> {
+  async #write(options: CreateFileOptions = {}): Promise<string> {
     const path = `${ROOT}/file${++this.#count}`;
     const bytes = bytesOf(this.#context.dice.version([2]));
     await this.#files.writeFile(path, bytes, { writeType: "ASYNC_THROUGH", ...options });
