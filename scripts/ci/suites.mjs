@@ -30,7 +30,7 @@ export const CORE = [
   // It tells how long clients wait for the next leader.
   { name: "failover", seconds: 130, files: ["test/failover/"], isAlone: true },
   // A starved worker misses pings, and its peers then fetch its blocks a second time.
-  { name: "fleet-counts", seconds: 85, files: ["test/services/fleet"], isAlone: true },
+  { name: "fleet-counts", seconds: 60, files: ["test/services/fleet"], isAlone: true },
   {
     name: "system-simulator",
     seconds: 540,
@@ -43,12 +43,11 @@ export const CORE = [
   // With data threads, as every host with four cores has them.
   {
     name: "threads",
-    seconds: 790,
+    seconds: 750,
     env: THREADS,
     files: [
       ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
       ...below("test/process", "mount_recovery mount_signals mount_threads small_files"),
-      "test/services/mount_write_through",
       ...below("test/process", "overflow overwriting s3. tiers tls workers"),
     ],
   },
@@ -154,6 +153,20 @@ export const ROTATION = [
     seconds: 70,
     files: ["test/services/object_headers"],
     watches: [...BUCKETS, "src/s3/"],
+  },
+  {
+    name: "write-through",
+    seconds: 40,
+    files: ["test/services/mount_write_through"],
+    env: THREADS,
+    watches: below("src", "fuse/files/ client/write/"),
+  },
+  {
+    name: "java-fleet",
+    seconds: 30,
+    files: ["test/services/fleet_java"],
+    isAlone: true,
+    watches: below("src", "master/services/local_relay worker/peers/"),
   },
   { name: "store-events", seconds: 100, files: ["test/services/store_events"], watches: BUCKETS },
   {
