@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { finished } from "node:stream/promises";
 import { test } from "node:test";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
+import { TcpProxy } from "../../test/fakes/proxy.ts";
 import { READS_MAX } from "../common/limits.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 
@@ -47,29 +46,19 @@ test("a small file is sent again when its worker hangs during the commit", () =>
   withCluster({ streamStallMs: 300 }, async (cluster, files) => {
     const [worker] = cluster.workers;
     assert.ok(worker !== undefined);
-    const { port } = worker;
-    const sockets: Socket[] = [];
-    const line = createServer((socket) => {
-      const there = connect(port, "127.0.0.1");
-      sockets.push(socket, there);
-      for (const [from, to] of [[socket, there] as const, [there, socket] as const])
-        from.pipe(to).on("error", () => undefined);
-    });
-    line.listen(0, "127.0.0.1");
-    await once(line, "listening");
-    worker.port = (line.address() as AddressInfo).port; // a TCP server has one
+    const proxy = await TcpProxy.start(worker.port);
+    worker.port = proxy.port;
     let commitCount = 0;
     cluster.atPoint = async (method, point) => {
       if (method !== "WriteBlock" || point !== "came") return;
       commitCount += 1;
-      if (commitCount === 1) for (const socket of sockets) socket.unpipe().pause();
+      if (commitCount === 1) proxy.freeze();
     };
     try {
       await finished((await files.createFile("/f", { writeType: "MUST_CACHE" })).end("text"));
       assert.equal(commitCount, 2);
       assert.equal(cluster.files.get("/f")?.isCompleted, true);
     } finally {
-      line.close();
-      for (const socket of sockets) socket.destroy();
+      proxy.stop();
     }
   }));

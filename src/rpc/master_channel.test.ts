@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import type { AddressInfo } from "node:net";
-import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, test } from "node:test";
+import { TcpProxy } from "../../test/fakes/proxy.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { MASTER_CALLS_MAX } from "../common/limits.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
@@ -313,39 +312,10 @@ test("a call with time to settle is cancelled at once before it is sent, and lat
   }
 });
 
-/** Passes bytes between clients and a port, until it is told to cut or to hold them back. */
-async function proxyTo(port: number) {
-  const sockets = new Set<Socket>();
-  let isHeld = false;
-  const server: Server = createServer((client) => {
-    const upstream = connect(port, "127.0.0.1");
-    for (const [from, to] of [
-      [client, upstream],
-      [upstream, client],
-    ] as const) {
-      sockets.add(from);
-      from.on("error", () => {});
-      from.on("close", () => to.destroy());
-      from.on("data", (bytes) => {
-        if (!isHeld) to.write(bytes);
-      });
-    }
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  const cut = () => {
-    for (const socket of sockets) socket.destroy();
-  };
-  cleanups.push(() => {
-    cut();
-    server.close();
-  });
-  return {
-    port: (server.address() as AddressInfo).port,
-    cut,
-    hold: () => {
-      isHeld = true;
-    },
-  };
+async function proxyTo(port: number): Promise<TcpProxy> {
+  const proxy = await TcpProxy.start(port);
+  cleanups.push(() => proxy.stop());
+  return proxy;
 }
 
 test("a leader that hangs is given up by pings, and its calls go to the next", async () => {
@@ -354,7 +324,7 @@ test("a leader that hangs is given up by pings, and its calls go to the next", a
   const proxy = await proxyTo(first.port);
   const channel = channelTo([proxy, second], { keepalive: { timeMs: 100, timeoutMs: 100 } });
   await channel.unary(fs.Exists, { path: "/a" });
-  proxy.hold();
+  proxy.passes = () => false;
   second.isLeading = true;
   assert.equal((await channel.unary(fs.Exists, { path: "/b" })).exists, true);
   assert.deepEqual(second.calls, ["/b"]);
@@ -368,7 +338,7 @@ test("a connection that breaks in the middle of a write is no half-close", async
   const call = await channel.bidi(BlockWorker.methods.WriteBlock);
   call.send({ chunk: { data: new Uint8Array(10) } });
   await until(() => master.writes.length === 1);
-  proxy.cut();
+  proxy.disconnect();
   await assert.rejects(call.responses.next(), withStatus("UNAVAILABLE"));
   await until(() => master.writes.length === 2);
   assert.deepEqual(master.writes, ["message", "CANCELLED"]);
@@ -574,7 +544,7 @@ test("a relay closes its connections to a silent leader once another master lead
   leader.role = standby.role = { ...role, ports: [] };
   const client = channelTo([{ port: await relay.listen(0) }], { keepalive });
   await client.unary(fs.Exists, { path: "/a" });
-  proxy.hold();
+  proxy.passes = () => false;
   const overdue = client.unary(fs.Exists, { path: "/b" });
   standby.role = { ...role, term: 6, ports: [] };
   standby.isLeading = true;

@@ -2,51 +2,40 @@
  * A proxy that can break a connection for its client, and deliver the request later.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
+import { TcpProxy } from "./proxy.ts";
 
 const FRAME_HEAD_BYTES = 9;
 
 /** @param mark text by which a request to hold is known */
 export async function stallingProxy(port: number, mark = "/late") {
-  const sockets: Socket[] = [];
-  let stall: ((bytes: Buffer, server: Socket) => void) | null = null;
-  const proxy = createServer((client) => {
-    const server = connect(port, "127.0.0.1");
-    sockets.push(client, server);
-    for (const socket of [client, server]) socket.on("error", () => {});
-    server.on("data", (bytes) => client.write(bytes));
-    client.on("data", (bytes: Buffer) => {
-      if (stall === null || !bytes.includes(mark)) return void server.write(bytes);
-      stall(bytes, server);
-      stall = null;
-      client.destroy();
-    });
-  });
-  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const proxy = await TcpProxy.start(port);
+  proxy.passesClose = false;
   return {
-    port: (proxy.address() as AddressInfo).port, // it listens on TCP
+    port: proxy.port,
     /**
      * Holds the next request that has the mark, or all but its first frame.
      * @returns a function that delivers it, and resolves when the server reacts
      */
     hold: (passesHeaders: boolean) =>
       new Promise<() => Promise<void>>((resolve) => {
-        stall = (bytes, server) => {
+        proxy.passes = ({ bytes, isAnswer, client, server }) => {
+          if (isAnswer || !bytes.includes(mark)) return true;
+          proxy.passes = () => true;
           const passed = passesHeaders ? FRAME_HEAD_BYTES + bytes.readUIntBE(0, 3) : 0;
           server.write(bytes.subarray(0, passed));
           resolve(async () => {
             server.write(bytes.subarray(passed));
             await once(server, "data");
           });
+          client.destroy();
+          return false;
         };
       }),
-    close() {
-      for (const socket of sockets) socket.destroy();
-      proxy.close();
-    },
+    close: () => proxy.stop(),
   };
 }
 

@@ -3,24 +3,22 @@
  * of copies and deletes as Amazon S3 does, which the servers that run here ignore.
  * @module
  */
+
 import { once } from "node:events";
-import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { Agent, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { HttpProxy } from "../fakes/proxy.ts";
 
 /** A round ends when all its requests have their answers, and no other has come for so long. */
 const QUIET_MS = 120;
 const UNMET = "<Error><Code>PreconditionFailed</Code></Error>";
 
-export class CountingProxy {
+export class CountingProxy extends HttpProxy {
   requests: string[] = [];
   sentBytes = 0;
   /** While this is a number, answers are held back, and released in rounds that it counts. */
   rounds: number | null = null;
-  readonly #server = createServer({ keepAliveTimeout: 0 }, (asked, answer) => {
-    this.#take(asked, answer).catch(() => answer.destroy());
-  });
   readonly #agent = new Agent({ keepAlive: true });
   readonly #target: string;
   readonly #enforced: S3Bucket | null;
@@ -30,28 +28,26 @@ export class CountingProxy {
 
   /** @param enforced the bucket whose conditions to enforce, reached directly */
   constructor(target: string, enforced: S3Bucket | null) {
+    super(Number(new URL(target).port));
     this.#target = target;
     this.#enforced = enforced;
   }
 
   /** @returns the endpoint */
   async start(): Promise<string> {
-    await once(this.#server.listen(0, "127.0.0.1"), "listening");
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return (await this.listen()).endpoint;
   }
 
-  stop(): void {
+  override stop(): void {
     this.#agent.destroy();
-    this.#server.close().closeAllConnections();
+    super.stop();
   }
 
-  async #take(asked: IncomingMessage, answer: ServerResponse): Promise<void> {
+  protected override async forward(asked: IncomingMessage, answer: ServerResponse): Promise<void> {
     this.requests.push(`${asked.method} ${asked.url}`);
     clearTimeout(this.#timer);
     this.#runningCount++;
-    const { status, headers, body } = await this.#forward(asked).finally(
-      () => this.#runningCount--,
-    );
+    const { status, headers, body } = await this.#fetch(asked).finally(() => this.#runningCount--);
     this.#held.push(() => answer.writeHead(status, headers).end(body));
     if (this.rounds === null) this.#release();
     else if (this.#runningCount === 0) this.#timer = setTimeout(() => this.#release(), QUIET_MS);
@@ -62,7 +58,7 @@ export class CountingProxy {
     for (const send of this.#held.splice(0)) send();
   }
 
-  async #forward(asked: IncomingMessage) {
+  async #fetch(asked: IncomingMessage) {
     const { method, url: path, headers } = asked;
     const sent = await buffer(asked);
     this.sentBytes += sent.length;

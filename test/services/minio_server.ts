@@ -3,15 +3,16 @@
  * or installed once from conda-forge.
  * @module
  */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { createServer, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
 import { cached, canRun, install } from "../engines/engine.ts";
+import { HttpProxy } from "../fakes/proxy.ts";
 import { isRunnable } from "../interop/java_client.ts";
 import { freePorts } from "./ports.ts";
 import { ACCESS_KEY, SECRET_KEY } from "./s3_servers.ts";
@@ -79,7 +80,7 @@ export type Minio = Awaited<ReturnType<typeof startMinio>>;
 export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = {}) {
   const dir = mkdtempSync(join(tmpdir(), "minio-"));
   mkdirSync(join(dir, "data", bucket), { recursive: true });
-  const [port = 0, proxyPort = 0] = await freePorts(2);
+  const [port = 0] = await freePorts(1);
   const own = `http://127.0.0.1:${port}`;
   const stop = await serve(
     [
@@ -101,19 +102,15 @@ export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = 
   /** "METHOD /bucket/key" of those to `endpoint`. */
   const requests: string[] = [];
   let resumed = Promise.resolve();
-  const proxy = createServer({ keepAliveTimeout: 0 }, async (incoming, response) => {
+  const proxy = await HttpProxy.start(port);
+  proxy.passes = async ({ method, url = "" }) => {
     await resumed;
-    const { method, url: path = "", headers } = incoming;
-    requests.push(`${method} ${path.split("?")[0]}`);
-    const passed = request(own, { method, path, headers, agent: false }, (answer) =>
-      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
-    );
-    incoming.pipe(passed.on("error", () => response.destroy()));
-  });
-  await once(proxy.listen(proxyPort, "127.0.0.1"), "listening");
+    requests.push(`${method} ${url.split("?")[0]}`);
+    return true;
+  };
   const client = s3At(own);
   return {
-    endpoint: `http://127.0.0.1:${proxyPort}`,
+    endpoint: proxy.endpoint,
     /** Of the server itself. */
     port,
     requests,
@@ -128,7 +125,7 @@ export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = 
     },
     async stop() {
       client.destroy();
-      proxy.close().closeAllConnections();
+      proxy.stop();
       await stop();
       rmSync(dir, { recursive: true, force: true });
     },

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { FakeCluster, type FakeWorker, until } from "../../../test/fake_cluster.ts";
+import { TcpProxy } from "../../../test/fakes/proxy.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { FileSystem } from "../file_system.ts";
 
@@ -13,19 +12,9 @@ const NEVER_MS = 3_600_000;
 async function start(t: TestContext) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["near", "far"] });
   const [near, far] = cluster.workers as [FakeWorker, FakeWorker];
-  const { port } = near;
-  const sockets: Socket[] = [];
-  const link = { isFrozen: false, heldConnections: 0 };
-  const proxy = createServer((socket) => {
-    const upstream = connect(port, "127.0.0.1");
-    if (link.isFrozen) link.heldConnections++;
-    for (const [from, to] of [[socket, upstream] as const, [upstream, socket] as const]) {
-      sockets.push(from.on("data", (bytes) => to.write(bytes)).on("error", () => undefined));
-      if (link.isFrozen) from.pause();
-    }
-  }).listen(0, "127.0.0.1");
-  await once(proxy, "listening");
-  near.port = (proxy.address() as AddressInfo).port; // a TCP server has one
+  const proxy = await TcpProxy.start(near.port);
+  proxy.passesClose = false;
+  near.port = proxy.port;
   const files = await FileSystem.connect({
     masters: cluster.masters,
     hostName: "near",
@@ -33,19 +22,19 @@ async function start(t: TestContext) {
     patience: { streamStallMs: NEVER_MS, commitMs: NEVER_MS },
   });
   t.after(async () => {
-    proxy.close();
-    for (const socket of sockets) socket.destroy();
+    proxy.stop();
     await files.close();
     await cluster.stop();
   });
   await files.writeFile("/cached", "cached");
   assert.equal(near.blocks.size, 1);
   const freeze = (isFrozen: boolean) => {
-    link.isFrozen = isFrozen;
-    for (const socket of sockets) socket[isFrozen ? "pause" : "resume"]();
+    proxy.admission = isFrozen ? "frozen" : "open";
+    proxy.connectionCount = 0;
+    proxy.freeze(isFrozen);
   };
   const read = async (path: string) => String(Buffer.from(await files.readFile(path)));
-  return { cluster, near, far, files, link, freeze, read };
+  return { cluster, near, far, files, proxy, freeze, read };
 }
 
 test("a read goes to the under store through another worker, and back after the silence", async (t) => {
@@ -62,10 +51,10 @@ test("a read goes to the under store through another worker, and back after the 
 });
 
 test("a read of the only replica waits for its silent worker", async (t) => {
-  const { link, freeze, read } = await start(t);
+  const { proxy, freeze, read } = await start(t);
   freeze(true);
   const reading = read("/cached");
-  await until(() => link.heldConnections >= 2); // the first ping has timed out
+  await until(() => proxy.connectionCount >= 2); // the first ping has timed out
   freeze(false);
   assert.equal(await reading, "cached");
 });
