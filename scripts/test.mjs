@@ -44,7 +44,7 @@ const quick = {
 };
 const all = {
   ...quick,
-  simulation: () => check(node, "scripts/sim.mjs", "--seeds", "10"),
+  simulation: () => check(node, "scripts/sim.mjs", "--seeds", "2"),
   "a cluster that loses its leader": () => suite("scripts/process_tests.mjs", "test/smoke/"),
 };
 

@@ -25,8 +25,8 @@ const THREADS = { ROCKPOOL_THREADS: "2" };
 
 /** In every run. */
 export const CORE = [
-  { name: "npm-test", seconds: 270, command: "npm test", files: ["test/smoke/"], isAlone: true },
-  { name: "slow-units", seconds: 180, command: "npm run unit -- --slow", isAlone: true },
+  { name: "npm-test", seconds: 190, command: "npm test", files: ["test/smoke/"], isAlone: true },
+  { name: "slow-units", seconds: 245, command: "npm run unit -- --slow", isAlone: true },
   // It tells how long clients wait for the next leader.
   { name: "failover", seconds: 130, files: ["test/failover/"], isAlone: true },
   // A starved worker misses pings, and its peers then fetch its blocks a second time.
@@ -37,6 +37,7 @@ export const CORE = [
     command: "node scripts/sim_system.mjs",
     node: 24,
   },
+  { name: "raft-seeds", seconds: 45, command: "node scripts/sim.mjs --seeds 10" },
   { name: "processes", seconds: 770, files: ["test/process/"] },
   { name: "mounts", seconds: 250, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
