@@ -10,7 +10,7 @@ import { type RunningProcess, readProcess } from "./process_table.ts";
 
 /**
  * Threads for a daemon's file system calls. The journal's syncs use the same pool as the under
- * stores, each of which may block some threads for good (ufs/local/store_lanes.ts). 16 are
+ * stores, each of which may block some threads for good (ufs/local/store_limiter.ts). 16 are
  * for the name lookups of the main thread and the journal's (world/resolver.ts).
  */
 const FILE_THREADS = "80";

@@ -28,7 +28,7 @@ import { changeInside, localTree } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 /** Calls that a folder gets at a time. */
-const LANES = 12;
+const SLOTS = 12;
 let [root, from, to] = ["", "", ""];
 let store: LocalUnderFileSystem;
 
@@ -49,7 +49,7 @@ test("files of a tree that wait for their turn are not removed", async () => {
   for (let n = 0; n < count; n++) writeFileSync(join(from, `${n}`), "");
   const confirm = deposedWhen(() => readdirSync(from).length < count);
   await assert.rejects(store.removeKnown(from, { child: () => "file", confirm }), /deposed/);
-  assert.ok(readdirSync(from).length >= count - LANES);
+  assert.ok(readdirSync(from).length >= count - SLOTS);
 });
 
 const REMOVALS = {

@@ -90,7 +90,7 @@ async function makeFolder(folder: string, held: string, mode: number): Promise<v
   await syncFolder(dirname(held));
 }
 
-/** The removal of one tree. Each of its lanes makes one call at a time. */
+/** The removal of one tree. Each of its tasks makes one call at a time. */
 type Removal = Steps & {
   readonly held: HeldNames;
   freeCount: number;
@@ -113,7 +113,7 @@ async function removeLeaf(path: Buffer, { confirm, check }: Steps): Promise<bool
   }
 }
 
-/** Free lanes join in, and go back when the folder has no more names for them. */
+/** Free tasks join in, and go back when the folder has no more names for them. */
 async function emptyFolder(folder: Buffer, removal: Removal): Promise<void> {
   // Names need not be UTF-8.
   const names = (await readdir(folder, { encoding: "buffer" }).catch(nullIfNowhere)) ?? [];

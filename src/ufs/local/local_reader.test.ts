@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { LocalReaders, openFile } from "./local_reader.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
-import { LANES, StoreLanes } from "./store_lanes.ts";
+import { SLOTS, StoreLimiter } from "./store_limiter.ts";
 
 const EXT4 = 0xef53;
 const XFS = 0x58465342;
@@ -37,16 +37,16 @@ test("a file that is opened during one long write has none of the bytes before i
   }
 });
 
-test("all readers of a version wait for its write in one lane", async (context) => {
-  const lanes = new StoreLanes(root);
-  const readers = new LocalReaders(lanes);
+test("all readers of a version wait for its write in one slot", async (context) => {
+  const limiter = new StoreLimiter(root);
+  const readers = new LocalReaders(limiter);
   const files = [];
   for (const name of ["a", "b"]) {
     const path = join(root, name);
     writeFileSync(path, Buffer.alloc(1024 * 1024));
-    for (let n = 0; n < LANES; n++) files.push(await openFile(path, async () => {}));
+    for (let n = 0; n < SLOTS; n++) files.push(await openFile(path, async () => {}));
   }
-  const run = context.mock.method(lanes, "run");
+  const run = context.mock.method(limiter, "run");
   const opened = await Promise.all(files.map((file) => readers.of(file, "/f")));
   assert.equal(run.mock.callCount(), 2);
   await Promise.all(opened.map((reader) => reader.close()));

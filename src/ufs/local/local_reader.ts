@@ -9,7 +9,7 @@ import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { SingleFlight } from "../../world/concurrency.ts";
 import type { UfsReader } from "../under_file_system.ts";
 import { told } from "./local_errors.ts";
-import type { StoreLanes } from "./store_lanes.ts";
+import type { StoreLimiter } from "./store_limiter.ts";
 
 /** Longer than one write(2), of 2 GiB at most, takes on a slow disk. */
 const WRITE_MAX_MS = 10 * 60_000;
@@ -60,17 +60,17 @@ export async function openFile(
 
 /** Makes the readers of one store. */
 export class LocalReaders {
-  readonly #lanes: StoreLanes;
-  /** Waits for writes, by device and version. All readers of a version take one lane for it. */
+  readonly #limiter: StoreLimiter;
+  /** Waits for writes, by device and version. All readers of a version take one slot for it. */
   readonly #waits = new SingleFlight<void, string>();
 
-  constructor(lanes: StoreLanes) {
-    this.#lanes = lanes;
+  constructor(limiter: StoreLimiter) {
+    this.#limiter = limiter;
   }
 
   /** Resolves when the file has all bytes of its version. Closes the file if it rejects. */
   async of(file: OpenFile, path: string): Promise<UfsReader> {
-    const reader = this.#lanes.reader(new LocalReader(file.handle, path, versionOf(file.stats)));
+    const reader = this.#limiter.reader(new LocalReader(file.handle, path, versionOf(file.stats)));
     try {
       await this.#written(file, reader.version);
       return reader;
@@ -87,7 +87,7 @@ export class LocalReaders {
   ): Promise<void> | undefined {
     if (stats.size <= SHORT_BYTES || Date.now() - stats.ctimeMs > WRITE_MAX_MS) return;
     const key = `${stats.dev}-${fingerprint}`;
-    return this.#waits.run(() => this.#lanes.run(() => passWrite(handle, stats)), key);
+    return this.#waits.run(() => this.#limiter.run(() => passWrite(handle, stats)), key);
   }
 }
 

@@ -10,7 +10,7 @@
  * - Only the system's root user can change owners: for others setOwner does nothing.
  * - While the disk of the root is unmounted, nothing is changed in the folder that it leaves.
  * - A root that had files and is missing is not made again, and changes in it fail.
- * - A folder that hangs gets few calls at a time (`store_lanes.ts`). Renames and removals are not
+ * - A folder that hangs gets few calls at a time (`store_limiter.ts`). Renames and removals are not
  *   counted, since they may take long, and wait for other calls. Their caller limits them.
  * - A call whose folder is unmounted fails, and takes no further step (`lost_calls.ts`).
  * @module
@@ -87,7 +87,7 @@ import { spaceOf } from "./local_space.ts";
 import { syncPlace } from "./local_sync.ts";
 import { LocalWriter } from "./local_writer.ts";
 import { LostCalls, type MountLook, type StepCheck } from "./lost_calls.ts";
-import { StoreLanes } from "./store_lanes.ts";
+import { StoreLimiter } from "./store_limiter.ts";
 
 /** Somebody may let a link to the root lead elsewhere. */
 const ROOT_KNOWN_MS = 1000;
@@ -108,7 +108,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly #accounts: Accounts;
   readonly #notes: TemporaryNotes | null;
   readonly #disks: KnownDisks | null;
-  readonly #lanes: StoreLanes;
+  readonly #limiter: StoreLimiter;
   readonly #readers: LocalReaders;
   readonly #exact = new ExactFolders();
   readonly #clock = new StoreClock();
@@ -139,8 +139,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     this.#disks = options.disks ?? null;
     this.#root = root.length > 1 ? root.replace(/\/+$/, "") || "/" : root;
     this.#check(this.#root);
-    this.#lanes = new StoreLanes(this.#root);
-    this.#readers = new LocalReaders(this.#lanes);
+    this.#limiter = new StoreLimiter(this.#root);
+    this.#readers = new LocalReaders(this.#limiter);
     this.#lost = new LostCalls(this.#root, options.mountLook);
   }
 
@@ -161,7 +161,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   /** As `#watched` and `told`, when it is the call's turn. */
   #inTurn<T>(what: string, path: string, work: Work<T>, discard?: Discard<T>): Promise<T> {
-    return this.#lanes.run(() => told(what, path, () => this.#watched([path], work, discard)));
+    return this.#limiter.run(() => told(what, path, () => this.#watched([path], work, discard)));
   }
 
   /** As `#watched` and `told`, for calls that take no turn. */
@@ -173,7 +173,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   #treeFor(check: StepCheck, { confirm }: UfsConfirming = {}): TreeStore {
     const names = new HeldNames();
     const inTurn = <T>(path: string, work: (tree: TreeStore) => Promise<T>) =>
-      this.#lanes.run(() =>
+      this.#limiter.run(() =>
         this.#watched([path], (checkOwn) => {
           const checkBoth = () => {
             check();
@@ -426,7 +426,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       });
     };
     const writer = await this.#inTurn("create", path, begin, (late) => late.abort());
-    return this.#lanes.writer({
+    return this.#limiter.writer({
       write: (bytes) => writer.write(bytes),
       commit: () => this.#watched([path], (check) => writer.commit(check)),
       abort: () => writer.abort(),
@@ -640,7 +640,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   async space(): Promise<UfsSpace | null> {
     try {
-      return await this.#lanes.run(() => this.#watched([this.#root], () => spaceOf(this.#root)));
+      return await this.#limiter.run(() => this.#watched([this.#root], () => spaceOf(this.#root)));
     } catch (error) {
       if (codeOf(error) === "ENOENT") return null;
       throw translated(error, "measure", this.#root);

@@ -24,7 +24,7 @@ export const STANDING_FILE = "decommissioned";
  */
 const TELL_WITHIN_MS = 6000;
 
-export type StandingWish = {
+export type DecommissionRequest = {
   readonly isDecommissioned: boolean;
   /** Whether it stays so when the worker is restarted. */
   readonly isKept: boolean;
@@ -54,8 +54,8 @@ export class ServiceState {
    * Sets the state. Resolves when the masters know it, or after TELL_WITHIN_MS; it is on disk then
    * if it is to be kept. @throws Error of the disk: then nothing changed
    */
-  set(wish: StandingWish): Promise<void> {
-    return this.#changes.run(() => this.#set(wish));
+  set(request: DecommissionRequest): Promise<void> {
+    return this.#changes.run(() => this.#set(request));
   }
 
   /** Writes the state again, since a folder may have been emptied. */
@@ -72,7 +72,7 @@ export class ServiceState {
       throw first.reason;
   }
 
-  async #set({ isDecommissioned, isKept }: StandingWish): Promise<void> {
+  async #set({ isDecommissioned, isKept }: DecommissionRequest): Promise<void> {
     if (isDecommissioned && isKept) await this.#keep();
     else for (const path of this.#paths) await removeFile(path);
     this.#isDecommissioned = isDecommissioned;

@@ -36,7 +36,7 @@ import { identityOf } from "./publisher.ts";
 import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
-/** Concurrent calls in one lane; more would only queue in the thread pool or the store. */
+/** Concurrent calls in one pool; more would only queue in the thread pool or the store. */
 const RUNNING_MAX = 16;
 /** Waiting intents of a store that are searched for one to start; retries must not block all. */
 const SEARCH_MAX = 256;
@@ -68,7 +68,7 @@ type Pending = {
   /** Null when its store was unmounted. */
   readonly mountId: number | null;
   /** Each store has one for persists and one for other changes. Null: a worker sends the bytes. */
-  readonly lane: string | null;
+  readonly pool: string | null;
   /** On the monotonic clock. */
   readonly addedMs: number;
   /** Called when it stops being pending. */
@@ -116,7 +116,7 @@ export class UfsIntents {
   /** The same by mount, since stores do not wait for each other. */
   readonly #stores = new Map<number | null, Set<Pending>>();
   readonly #ended = new Map<Pending, StoreOutcome>();
-  /** Number of running attempts by lane. */
+  /** Number of running attempts by pool. */
   readonly #running = new Map<string | null, number>();
   readonly #confirmed: Confirmed[] = [];
   #isJournaling = false;
@@ -365,7 +365,7 @@ export class UfsIntents {
       action: row.action,
       ufsPaths,
       mountId,
-      lane: this.#laneOf(row.action, mountId),
+      pool: this.#poolOf(row.action, mountId),
       addedMs: this.#parts.world.clock.monotonicMs(),
       waiters: new Set(),
       state: "queued",
@@ -383,7 +383,7 @@ export class UfsIntents {
     this.#stores.set(mountId, (this.#stores.get(mountId) ?? new Set<Pending>()).add(pending));
   }
 
-  #laneOf(action: IntentAction, mountId: number | null): string | null {
+  #poolOf(action: IntentAction, mountId: number | null): string | null {
     if (action.kind !== "commitFile") return `${mountId}`;
     return this.#parts.stagedOf(action)?.kind === "held" ? null : `${mountId} persists`;
   }
@@ -414,9 +414,9 @@ export class UfsIntents {
       const before: Pending[] = [];
       let searchedCount = 0;
       for (const pending of store) {
-        const { state, lane } = pending;
-        if (lane !== null && searchedCount++ > SEARCH_MAX) break;
-        const hasSlot = lane === null || (this.#running.get(lane) ?? 0) < RUNNING_MAX;
+        const { state, pool } = pending;
+        if (pool !== null && searchedCount++ > SEARCH_MAX) break;
+        const hasSlot = pool === null || (this.#running.get(pool) ?? 0) < RUNNING_MAX;
         const isBlocking = ({ ufsPaths }: Pending) => overlap(ufsPaths, pending.ufsPaths);
         if (state === "queued" && hasSlot && !before.some(isBlocking))
           void this.#run(pending, isNew);
@@ -428,15 +428,15 @@ export class UfsIntents {
   /** Never rejects. */
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { lane, drops } = pending;
+    const { pool, drops } = pending;
     invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
-    this.#running.set(lane, (this.#running.get(lane) ?? 0) + 1);
+    this.#running.set(pool, (this.#running.get(pool) ?? 0) + 1);
     const result = await this.#outcomeOf(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
-    const runningCount = this.#running.get(lane) ?? 0;
+    const runningCount = this.#running.get(pool) ?? 0;
     invariant(runningCount > 0, "an attempt is counted while it runs");
-    this.#running.set(lane, runningCount - 1);
+    this.#running.set(pool, runningCount - 1);
     if (pending.outcome === null) {
       if ("failure" in result) this.#failed(pending, result.failure);
       else this.#end(pending, result);
@@ -516,7 +516,7 @@ export class UfsIntents {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
     invariant(pending.state === "running", "only a running intent fails");
-    if (pending.lane === null && !isFinal(failure))
+    if (pending.pool === null && !isFinal(failure))
       pending.leasedUntilMs = this.#leaseEndOf(action);
     const mayBeMoved = action.kind === "move" && !pending.isWithdrawable;
     const mayDrop = pending.drops >= (mayBeMoved ? 2 : 1);

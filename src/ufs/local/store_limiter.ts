@@ -2,11 +2,11 @@
  * Limits how many calls run at a time to an under store that is a folder of this machine.
  *
  * Node does all work on files in one pool of threads. A folder that hangs, as NFS does while its
- * server is away, blocks every thread that accesses it. Without a limit it would soon block all
+ * server is down, blocks every thread that accesses it. Without a limit it would soon block all
  * threads, and the journal, cached blocks and other stores would wait for it, too.
  *
  * Calls may never return, also after `umount -l` has taken the folder away from under them. So a
- * store that is away is looked at once more, and again each time that its folder was mounted or
+ * store that is silent is looked at once more, and again each time that its folder was mounted or
  * unmounted. If that is answered, the calls before count as lost. A folder that answers but hangs
  * on some files, as with a part of its servers, can therefore block twice as many threads, not all.
  * @module
@@ -20,13 +20,13 @@ import type { UfsReader, UfsWriter } from "../under_file_system.ts";
  * Calls at a time, of the 64 threads that a daemon is started with. Fewer would slow down syncing
  * files, since many syncs wait for the disk together.
  */
-export const LANES = 12;
+export const SLOTS = 12;
 /** Calls at a time until one is answered: an idle store may hang. */
-export const FIRST_LANES = 4;
-/** A store counts as away when all its lanes have waited for so long. */
+export const FIRST_SLOTS = 4;
+/** A store counts as silent when all its slots have waited for so long. */
 const SILENCE_MAX_MS = 60_000;
 
-type Lanes = {
+type Slots = {
   running: number;
   /** Whether a call was answered since the store was idle. */
   isAnswering: boolean;
@@ -42,13 +42,13 @@ export type FolderLook = {
 
 type Waiting = { readonly begin: () => void; readonly fail: (error: RockpoolError) => void };
 
-export class StoreLanes {
+export class StoreLimiter {
   /** Shown in messages. */
   readonly #place: string;
   readonly #look: FolderLook;
   /** Replaced when their calls count as lost. */
-  #lanes: Lanes = { running: 0, isAnswering: false };
-  /** The mount that was looked at last, when the store was away. */
+  #slots: Slots = { running: 0, isAnswering: false };
+  /** The mount that was looked at last, when the store was silent. */
   #lookedAt: string | null = null;
   /** When a call was answered, or the first one began. */
   #answeredMs = 0;
@@ -62,23 +62,23 @@ export class StoreLanes {
   }
 
   /**
-   * Runs a call when it is its turn. It must not wait for another call to the same store.
+   * Runs a call once a slot is free. It must not wait for another call to the same store.
    * @param cleanUp made once the store answers, if the call itself was not made
    * @throws RockpoolError UNAVAILABLE when the store has not answered any call for long
    */
   async run<T>(call: () => Promise<T>, cleanUp?: () => Promise<void>): Promise<T> {
-    if (this.#lanes.running === 0) this.#answeredMs = performance.now();
-    if (this.#hasFree()) this.#lanes.running += 1;
+    if (this.#slots.running === 0) this.#answeredMs = performance.now();
+    if (this.#hasFree()) this.#slots.running += 1;
     else
-      await this.#turn().catch((error: unknown) => {
+      await this.#awaitSlot().catch((error: unknown) => {
         if (cleanUp !== undefined) this.#makeLater(cleanUp);
         throw error;
       });
-    const lanes = this.#lanes;
+    const slots = this.#slots;
     try {
       return await call();
     } finally {
-      this.#answered(lanes);
+      this.#answered(slots);
     }
   }
 
@@ -101,11 +101,11 @@ export class StoreLanes {
   }
 
   #hasFree(): boolean {
-    const { running, isAnswering } = this.#lanes;
-    return running < (isAnswering ? LANES : FIRST_LANES);
+    const { running, isAnswering } = this.#slots;
+    return running < (isAnswering ? SLOTS : FIRST_SLOTS);
   }
 
-  #isAway(): boolean {
+  #isSilent(): boolean {
     return performance.now() - this.#answeredMs > SILENCE_MAX_MS;
   }
 
@@ -114,15 +114,15 @@ export class StoreLanes {
     if (mount === this.#lookedAt) return;
     this.#lookedAt = mount;
     const isBack = () => {
-      if (!this.#isAway()) return;
-      this.#lanes = { running: 0, isAnswering: false };
+      if (!this.#isSilent()) return;
+      this.#slots = { running: 0, isAnswering: false };
       this.#beginNext();
     };
     this.#look.ask(this.#place).then(isBack, isBack);
   }
 
-  #turn(): Promise<void> {
-    if (this.#isAway()) {
+  #awaitSlot(): Promise<void> {
+    if (this.#isSilent()) {
       this.#lookAgain();
       const error = new RockpoolError(
         "UNAVAILABLE",
@@ -137,29 +137,29 @@ export class StoreLanes {
 
   #makeLater(call: () => Promise<void>): void {
     const begin = () => {
-      const lanes = this.#lanes;
+      const slots = this.#slots;
       void call()
         .catch(() => undefined) // its caller has an error already
-        .finally(() => this.#answered(lanes));
+        .finally(() => this.#answered(slots));
     };
     const waiting: Waiting = { begin, fail: () => void this.#waiting.push(waiting) };
     this.#waiting.push(waiting);
   }
 
-  #answered(lanes: Lanes): void {
-    lanes.running -= 1;
-    if (lanes === this.#lanes) this.#beginNext();
+  #answered(slots: Slots): void {
+    slots.running -= 1;
+    if (slots === this.#slots) this.#beginNext();
   }
 
   /** Called when the store has answered. */
   #beginNext(): void {
-    const lanes = this.#lanes;
+    const slots = this.#slots;
     this.#answeredMs = performance.now();
-    lanes.isAnswering = lanes.running > 0 || this.#waiting.length > 0;
+    slots.isAnswering = slots.running > 0 || this.#waiting.length > 0;
     while (this.#hasFree()) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      lanes.running += 1;
+      slots.running += 1;
       next.begin();
     }
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FIRST_LANES, LANES, StoreLanes } from "./store_lanes.ts";
+import { FIRST_SLOTS, SLOTS, StoreLimiter } from "./store_limiter.ts";
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
@@ -9,7 +9,7 @@ class SilentStore {
   /** Changes when the folder is mounted or unmounted. */
   mount = "first";
   isBack = false;
-  readonly lanes = new StoreLanes("/nowhere", {
+  readonly limiter = new StoreLimiter("/nowhere", {
     mountOver: () => this.mount,
     ask: () => (this.isBack ? Promise.resolve() : new Promise(() => {})),
   });
@@ -17,7 +17,7 @@ class SilentStore {
   readonly #answers: (() => void)[] = [];
 
   call(number: number): Promise<number> {
-    return this.lanes.run(() => {
+    return this.limiter.run(() => {
       this.begun.push(number);
       return new Promise((resolve) => this.#answers.push(() => resolve(number)));
     });
@@ -29,18 +29,18 @@ class SilentStore {
   }
 }
 
-const NUMBERS = Array.from({ length: 3 * LANES }, (_, number) => number);
+const NUMBERS = Array.from({ length: 3 * SLOTS }, (_, number) => number);
 
 test("an idle store that hangs gets few calls, and more once it answers, in order", async () => {
   const store = new SilentStore();
   const calls = NUMBERS.map((number) => store.call(number));
-  assert.deepEqual(store.begun, NUMBERS.slice(0, FIRST_LANES));
+  assert.deepEqual(store.begun, NUMBERS.slice(0, FIRST_SLOTS));
   await store.answer();
-  assert.deepEqual(store.begun, NUMBERS.slice(0, 1 + LANES));
+  assert.deepEqual(store.begun, NUMBERS.slice(0, 1 + SLOTS));
   for (const _ of NUMBERS) await store.answer();
   assert.deepEqual(await Promise.all(calls), NUMBERS);
   const later = NUMBERS.map((number) => store.call(number));
-  assert.equal(store.begun.length, NUMBERS.length + FIRST_LANES);
+  assert.equal(store.begun.length, NUMBERS.length + FIRST_SLOTS);
   for (const _ of NUMBERS) await store.answer();
   await Promise.all(later);
 });
@@ -49,14 +49,14 @@ test("calls fail when the store has not answered for long", async (context) => {
   let nowMs = 0;
   context.mock.method(performance, "now", () => nowMs);
   const store = new SilentStore();
-  const begun = NUMBERS.slice(0, FIRST_LANES).map((number) => store.call(number));
+  const begun = NUMBERS.slice(0, FIRST_SLOTS).map((number) => store.call(number));
   const waiting = store.call(98);
   waiting.catch(() => {});
   nowMs = 61_000;
   for (const call of [store.call(99), waiting])
     await assert.rejects(call, /The under store \/nowhere does not answer/);
   for (const _ of begun) await store.answer();
-  assert.deepEqual(await Promise.all(begun), NUMBERS.slice(0, FIRST_LANES));
+  assert.deepEqual(await Promise.all(begun), NUMBERS.slice(0, FIRST_SLOTS));
   const next = store.call(100);
   await store.answer();
   assert.equal(await next, 100);
@@ -66,13 +66,13 @@ test("files are closed and given up at last although their store did not answer 
   let nowMs = 0;
   context.mock.method(performance, "now", () => nowMs);
   const store = new SilentStore();
-  const begun = NUMBERS.slice(0, FIRST_LANES).map((number) => store.call(number));
+  const begun = NUMBERS.slice(0, FIRST_SLOTS).map((number) => store.call(number));
   const freed: string[] = [];
   const free = (what: string) => async () => void freed.push(what);
   const version = { fingerprint: "", formerFingerprints: [], lengthBytes: 0 };
-  const reader = store.lanes.reader({ version, read: async () => 0, close: free("reader") });
+  const reader = store.limiter.reader({ version, read: async () => 0, close: free("reader") });
   const never = () => Promise.reject(new Error("The store does not answer"));
-  const writer = store.lanes.writer({ write: never, commit: never, abort: free("writer") });
+  const writer = store.limiter.writer({ write: never, commit: never, abort: free("writer") });
   nowMs = 61_000;
   for (const free of [() => reader.close(), () => writer.commit()])
     await assert.rejects(free, /does not answer/);
@@ -87,7 +87,7 @@ test("a folder that is unmounted under calls that never return is used again", a
   let nowMs = 0;
   context.mock.method(performance, "now", () => nowMs);
   const store = new SilentStore();
-  for (const number of NUMBERS.slice(0, FIRST_LANES)) void store.call(number);
+  for (const number of NUMBERS.slice(0, FIRST_SLOTS)) void store.call(number);
   nowMs = 61_000;
   const fails = () => assert.rejects(store.call(99), /does not answer/);
   await fails();
@@ -98,9 +98,9 @@ test("a folder that is unmounted under calls that never return is used again", a
   await fails();
   await turn();
   const begun = NUMBERS.map((number) => store.call(number));
-  assert.equal(store.begun.length, 2 * FIRST_LANES);
-  for (let i = 0; i < FIRST_LANES; i++) await store.answer(); // the lost calls
-  assert.equal(store.begun.length, 2 * FIRST_LANES);
+  assert.equal(store.begun.length, 2 * FIRST_SLOTS);
+  for (let i = 0; i < FIRST_SLOTS; i++) await store.answer(); // the lost calls
+  assert.equal(store.begun.length, 2 * FIRST_SLOTS);
   for (const _ of NUMBERS) await store.answer();
   assert.deepEqual(await Promise.all(begun), NUMBERS);
 });
@@ -116,5 +116,5 @@ test("a folder that answers, but hangs on some files, loses its calls once only"
     await assert.rejects(store.call(99), /does not answer/);
     await turn();
   }
-  assert.equal(store.begun.length, 2 * FIRST_LANES);
+  assert.equal(store.begun.length, 2 * FIRST_SLOTS);
 });
