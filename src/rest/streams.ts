@@ -8,6 +8,7 @@ import type { OpenedFile } from "../client/read/opened_file.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { RockpoolError } from "../common/errors.ts";
+import { Mutex } from "../world/concurrency.ts";
 import type { Random } from "../world/ports.ts";
 import { within } from "../world/waiting.ts";
 
@@ -20,18 +21,11 @@ const SILENCE_MAX_MS = 60_000;
 const FIRST_MAX = 2 ** 30;
 
 type Reader = { readonly in: OpenedFile; state: "new" | "begun" | "read" };
-/** `turn` resolves when the requests so far are over. */
-type Writer = { readonly out: FileOutStream; turn: Promise<unknown> };
+/** A request runs after the earlier ones, which may have stalled while their client went on. */
+type Writer = { readonly out: FileOutStream; readonly requests: Mutex };
 type Open = (Reader | Writer) & { usedMs: number };
 
 export type WholeRead = { readonly file: OpenedFile; readonly pieces: AsyncGenerator<Uint8Array> };
-
-/** Runs a request after the earlier ones, which may have stalled while their client went on. */
-function inTurn<T>(writer: Writer, work: () => Promise<T>): Promise<T> {
-  const result = writer.turn.then(work);
-  writer.turn = result.catch(() => undefined); // its own request hears of it
-  return result;
-}
 
 /** @throws RockpoolError DEADLINE_EXCEEDED when the client sends nothing for too long */
 async function* untilSilent(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -79,7 +73,7 @@ export class OpenStreams {
   addWriter(out: FileOutStream): number {
     this.#outs.add(out.once("close", () => this.#outs.delete(out)));
     out.on("error", () => undefined); // the next request on it hears of it
-    return this.#add({ out, turn: Promise.resolve(), usedMs: this.#nowMs() });
+    return this.#add({ out, requests: new Mutex(), usedMs: this.#nowMs() });
   }
 
   #add(open: Open): number {
@@ -143,7 +137,7 @@ export class OpenStreams {
     const open = this.#get(id);
     if ("in" in open)
       throw new RockpoolError("INVALID_ARGUMENT", `Stream ${id} is for reading`, "Use read");
-    return inTurn(open, () => this.#take(id, open, body));
+    return open.requests.run(() => this.#take(id, open, body));
   }
 
   async #take(id: number, open: Open & Writer, body: AsyncIterable<Uint8Array>): Promise<number> {
@@ -170,7 +164,7 @@ export class OpenStreams {
   async close(id: number, signal?: AbortSignal): Promise<void> {
     const open = this.#get(id);
     if ("in" in open) return void this.#open.delete(id);
-    await inTurn(open, async () => {
+    await open.requests.run(async () => {
       this.#get(id); // an earlier request may have ended the stream
       this.#open.delete(id);
       if (signal !== undefined) open.out.dropOn(signal);

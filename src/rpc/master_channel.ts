@@ -91,7 +91,7 @@ export class MasterChannel {
   #answeredLast: number | null = null;
   /** Whether a leader has answered, and no call was given up since because none did. */
   #isLed = false;
-  readonly #turns = new Semaphore(MASTER_CALLS_MAX);
+  readonly #slots = new Semaphore(MASTER_CALLS_MAX);
   readonly #closed = new AbortController();
   /** Starts with the first answer. */
   #membersTimer: NodeJS.Timeout | undefined;
@@ -136,10 +136,10 @@ export class MasterChannel {
   ): Promise<S> {
     const { signal, settleMs } = options;
     if (signal === undefined || settleMs === undefined)
-      return this.#inTurn(shape, request, options);
+      return this.#limitedUnary(shape, request, options);
     const settling = new DelayedAbort(signal, settleMs);
     try {
-      return await this.#inTurn(shape, request, {
+      return await this.#limitedUnary(shape, request, {
         ...options,
         signal: settling.signal,
         onSend: settling.onSend,
@@ -155,12 +155,12 @@ export class MasterChannel {
    * Limits the number of calls at once. A call's time limit begins with its turn, so however many
    * are made, all get an answer.
    */
-  #inTurn<Q, S, QInit, SInit>(
+  #limitedUnary<Q, S, QInit, SInit>(
     shape: MethodShape<Q, S, QInit, SInit>,
     request: NoInfer<QInit>,
     options: CallOptions,
   ): Promise<S> {
-    return this.#turns.run(() => this.#unary(shape, request, options), options.signal);
+    return this.#slots.run(() => this.#unary(shape, request, options), options.signal);
   }
 
   async #unary<Q, S, QInit, SInit>(

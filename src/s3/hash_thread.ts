@@ -5,9 +5,11 @@
  * Bytes are not copied: the memory of a piece goes to the thread when nobody else needs it.
  * @module
  */
+
 import { createHash, type Hash } from "node:crypto";
 import { type MessagePort, Worker } from "node:worker_threads";
 import { RockpoolError } from "../common/errors.ts";
+import { Condition } from "../world/waiting.ts";
 import type { BodyHashes, Hashes, HashName } from "./checksums/body_hashes.ts";
 import { freeUsed } from "./used_bytes.ts";
 
@@ -45,7 +47,7 @@ class HashesThere implements BodyHashes {
   #hashes: Hashes | null = null;
   #isOpen = true;
   /** Called at every answer, and at the end of the thread. */
-  #wake: () => void = () => undefined;
+  readonly #changed = new Condition();
 
   constructor(id: number, names: ReadonlySet<HashName>, port: Port, onClose: () => void) {
     this.#id = id;
@@ -95,12 +97,8 @@ class HashesThere implements BodyHashes {
   }
 
   async #until(holds: () => boolean): Promise<void> {
-    while (!holds()) {
-      if (this.#failure !== null) throw this.#failure;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    await this.#changed.until(() => holds() || this.#failure !== null);
+    if (!holds()) throw this.#failure;
   }
 
   async finish(): Promise<Hashes> {
@@ -123,12 +121,12 @@ class HashesThere implements BodyHashes {
       this.#hashes = new Map(
         answer.hashes.map((hash, at) => [this.#names[at] ?? "md5", Buffer.from(hash)]),
       );
-    this.#wake();
+    this.#changed.notify();
   }
 
   fail(error: Error): void {
     this.#failure = error;
-    this.#wake();
+    this.#changed.notify();
   }
 }
 

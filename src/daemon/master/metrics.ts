@@ -336,7 +336,7 @@ function counters({ context, parts, watch }: Parts): readonly Value[] {
     [
       "Rockpool.CallsHeld",
       "Calls that waited or were refused, because their user made too many",
-      () => watch.turns.heldCount,
+      () => watch.limiter.heldCount,
     ],
     [
       "Rockpool.LeaderChanges",

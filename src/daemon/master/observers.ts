@@ -15,7 +15,7 @@ import type { TtlExpired } from "../../master/leader/ttl_checker.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { Census } from "../../master/namespace/census.ts";
 import type { CallWatchOptions, WatchedCall } from "../../master/services/call_watch.ts";
-import { UserTurns } from "../../master/services/user_turns.ts";
+import { RateLimiter } from "../../master/services/rate_limiter.ts";
 import { WorkerMetrics } from "../../master/workers/worker_metrics.ts";
 import { AuditLog, type AuditLogEvent } from "../../telemetry/audit_log.ts";
 import { type DaemonContext, processUser } from "../daemon.ts";
@@ -42,7 +42,7 @@ export class MasterObservers {
   readonly workerMetrics: WorkerMetrics;
   readonly census: Census;
   readonly health: MasterHealth;
-  readonly turns: UserTurns;
+  readonly limiter: RateLimiter;
   readonly #context: DaemonContext;
   readonly #parts: MasterParts;
   readonly #slowMs: number;
@@ -57,7 +57,7 @@ export class MasterObservers {
     this.#slowMs = configuration.get(CommonKeys.slowOperationThreshold);
     this.workerMetrics = new WorkerMetrics(world.clock);
     this.health = new MasterHealth(world, parts);
-    this.turns = new UserTurns({
+    this.limiter = new RateLimiter({
       world,
       perSecond: () => context.live.get(MasterKeys.userCallsPerSecond),
     });

@@ -14,8 +14,8 @@ import { pinnedFileIds } from "../../master/namespace/pinned_files.ts";
 import { watched } from "../../master/services/call_watch.ts";
 import { PROTOCOL_VERSION } from "../../master/services/meta.ts";
 import type { MasterFacts, MasterServicePorts } from "../../master/services/ports.ts";
+import { rateLimited } from "../../master/services/rate_limiter.ts";
 import { masterServices } from "../../master/services/services.ts";
-import { inTurns } from "../../master/services/user_turns.ts";
 import { findOnlyCopies } from "../../master/workers/only_copies.ts";
 import { FileEdits } from "../../proto/gen/edits.ts";
 import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
@@ -148,8 +148,8 @@ function servicePorts(
 
 function observed(table: ServiceTable, watch: MasterObservers): ServiceTable {
   if (table.name === FileSystemMasterClientService.name || table.name === Posix.name)
-    return inTurns(watched(table, watch.callWatch()), watch.turns);
-  if (table.name === ClusterActivity.name) return inTurns(table, watch.turns);
+    return rateLimited(watched(table, watch.callWatch()), watch.limiter);
+  if (table.name === ClusterActivity.name) return rateLimited(table, watch.limiter);
   if (table.name !== ClientSessions.name && table.name !== FileEdits.name) return table;
   // No program waits for a renewal, and the leader holds the other two back on purpose.
   const { RenewDirectories, Heartbeat, TestLock } = ClientSessions.methods;

@@ -1,7 +1,7 @@
 /**
  * Limits how many calls a second each user may make, so that one of them cannot starve the others.
  *
- * Calls above the limit wait for their turn, in the order in which they came. A user may save up
+ * Calls above the limit wait, in the order in which they came. A user may save up
  * the calls of one second. When a call would have to wait too long, it is refused, so that those
  * that wait stay few.
  * @module
@@ -23,20 +23,20 @@ const WAIT_MS_MAX = 10_000;
 /** Users whose calls are counted, before those without recent calls are forgotten. */
 const USERS_MAX = 1000;
 
-export type UserTurnsOptions = {
+export type RateLimiterOptions = {
   /** Calls a second of each user; 0: no limit. */
   readonly perSecond: () => number;
   readonly world: Pick<World, "clock" | "timers">;
 };
 
-export class UserTurns {
-  readonly #options: UserTurnsOptions;
+export class RateLimiter {
+  readonly #options: RateLimiterOptions;
   /** When each user has used up the calls so far, at the allowed rate. */
   readonly #paidMs = new Map<string, number>();
   /** Calls that had to wait or were refused. */
   heldCount = 0;
 
-  constructor(options: UserTurnsOptions) {
+  constructor(options: RateLimiterOptions) {
     this.#options = options;
   }
 
@@ -70,27 +70,27 @@ export class UserTurns {
   }
 }
 
-function inTurn(method: Method, turns: UserTurns): Method {
-  const turnOf = (context: CallContext) => turns.take(context.caller?.user ?? "", context);
+function limitedMethod(method: Method, limiter: RateLimiter): Method {
+  const delayOf = (context: CallContext) => limiter.take(context.caller?.user ?? "", context);
   // Service tables have no message types; the wrapper passes messages through unchanged.
   if (method.kind === "unary") {
     const inner = method.handle as unknown as UnaryHandler<unknown, unknown>;
     const handle: UnaryHandler<unknown, unknown> = (request, context) => {
-      const turn = turnOf(context);
-      return turn === null ? inner(request, context) : turn.then(() => inner(request, context));
+      const delay = delayOf(context);
+      return delay === null ? inner(request, context) : delay.then(() => inner(request, context));
     };
     return { ...method, handle: handle as unknown as typeof method.handle };
   }
   if (method.kind === "bidi") return method;
   const inner = method.handle as unknown as ServerStreamHandler<unknown, unknown>;
   const handle: ServerStreamHandler<unknown, unknown> = async (request, out, context) => {
-    await turnOf(context);
+    await delayOf(context);
     await inner(request, out, context);
   };
   return { ...method, handle: handle as unknown as typeof method.handle };
 }
 
-/** The same table, whose calls take turns by user. */
-export function inTurns(table: ServiceTable, turns: UserTurns): ServiceTable {
-  return { ...table, methods: table.methods.map((method) => inTurn(method, turns)) };
+/** The same table, with the limit for each user. */
+export function rateLimited(table: ServiceTable, limiter: RateLimiter): ServiceTable {
+  return { ...table, methods: table.methods.map((method) => limitedMethod(method, limiter)) };
 }

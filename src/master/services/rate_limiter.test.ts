@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FakeTime } from "../../world/time_fixture.ts";
-import { UserTurns } from "./user_turns.ts";
+import { RateLimiter } from "./rate_limiter.ts";
 
 const NEVER = new AbortController().signal;
 
 function turnsAt(perSecond: number) {
   const time = new FakeTime();
   const limit = { perSecond };
-  const turns = new UserTurns({
+  const limiter = new RateLimiter({
     perSecond: () => limit.perSecond,
     world: { clock: time.clock, timers: time },
   });
   const begun: string[] = [];
   const call = async (user: string, signal = NEVER) => {
-    await turns.take(user, { signal });
+    await limiter.take(user, { signal });
     begun.push(user);
   };
-  return { time, limit, turns, begun, call };
+  return { time, limit, limiter, begun, call };
 }
 
 test("calls above a user's limit wait, and those of others do not", async () => {
-  const { time, turns, begun, call } = turnsAt(10);
+  const { time, limiter, begun, call } = turnsAt(10);
   const calls = Array.from({ length: 40 }, () => call("ann"));
   await time.pass(0);
   assert.equal(begun.length, 10, "the calls of one second are saved up");
@@ -31,7 +31,7 @@ test("calls above a user's limit wait, and those of others do not", async () => 
   assert.equal(begun.length, 20);
   await time.pass(2000);
   await Promise.all(calls);
-  assert.equal(turns.heldCount, 30);
+  assert.equal(limiter.heldCount, 30);
   assert.equal(time.timerCount, 0);
 });
 
@@ -60,11 +60,11 @@ test("a limit of less than one saved call lets the first one begin", async () =>
 });
 
 test("a call that begins at once makes no signal", () => {
-  const { turns } = turnsAt(1);
+  const { limiter } = turnsAt(1);
   const call = {
     get signal(): AbortSignal {
       throw new Error("the signal was asked for");
     },
   };
-  assert.equal(turns.take("ann", call), null);
+  assert.equal(limiter.take("ann", call), null);
 });
