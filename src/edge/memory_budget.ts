@@ -7,14 +7,15 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
 import type { EdgeChunks } from "./ports.ts";
 import { STRETCH_BYTES } from "./stretches.ts";
 
 const MIB = 1024 * 1024;
 /** A socket with its TLS state and its parser. */
 export const CONNECTION_BYTES = 64 * 1024;
-/** The window of a stream from a worker, and the chunk that is being sent. */
-const READ_AHEAD_BYTES = 5 * MIB;
+/** The window of a stream from a worker, and the chunk that is being sent; or two long ones. */
+const readAheadBytes = () => (dataPlane().threads.length > 0 ? 12 : 5) * MIB;
 const READ_AHEAD_SHARE = 1 / 4;
 const TRANSFER_SHARE = 15 / 16;
 
@@ -56,7 +57,7 @@ export class MemoryBudget {
 
   /** Null when memory is scarce. */
   forReadAhead(): Release | null {
-    return this.#take(READ_AHEAD_BYTES, READ_AHEAD_SHARE);
+    return this.#take(readAheadBytes(), READ_AHEAD_SHARE);
   }
 
   #take(bytes: number, share: number): Release | null {

@@ -6,7 +6,7 @@
  *     pieces:  | frame header | data, where it lies      | frame header | short data | …
  * @module
  */
-import { LONG_CHUNK_BYTES } from "../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../common/limits.ts";
 import { copyBytes } from "../kernels/copy_bytes.ts";
 
 /** Below this length copying costs less than one more piece to write. */
@@ -15,6 +15,7 @@ const APART_BYTES_MIN = 8 * 1024;
 /** Longest DATA frame of a short output, even if the peer takes longer ones: other streams wait. */
 const TURN_BYTES_MAX = 64 * 1024;
 /** A long output has room for a chunk with its head, in one frame. */
+export const CHUNK_FRAME_BYTES = CHUNK_BYTES + 4096;
 export const LONG_FRAME_BYTES = LONG_CHUNK_BYTES + 4096;
 
 export class Output {
@@ -30,7 +31,7 @@ export class Output {
   /** @param isCopied whether all data is copied into the buffer: for sockets that encrypt */
   constructor(buffer: Buffer, isCopied = false) {
     this.buffer = buffer;
-    this.turnBytesMax = buffer.length >= LONG_FRAME_BYTES ? LONG_FRAME_BYTES : TURN_BYTES_MAX;
+    this.turnBytesMax = buffer.length >= CHUNK_FRAME_BYTES ? buffer.length : TURN_BYTES_MAX;
     this.#apartBytesMin = isCopied ? Infinity : APART_BYTES_MIN;
   }
 

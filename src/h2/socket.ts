@@ -17,7 +17,7 @@ import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Payload } from "../data_plane/payload.ts";
 import { type Standing, standingOf } from "../tls/door.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
-import { LONG_FRAME_BYTES, Output } from "./output.ts";
+import { CHUNK_FRAME_BYTES, LONG_FRAME_BYTES, Output } from "./output.ts";
 import type { Field } from "./static_table.ts";
 import type { Http2Stream, StreamHandler } from "./stream.ts";
 
@@ -37,21 +37,29 @@ const SHORT_FRAMES_MS = 1000;
 /** Time for the peer to read a GOAWAY and close the connection. */
 const GOODBYE_MS = 1000;
 
+/** An output takes one chunk. A stream of short ones never queues more than three. */
+function outputBytesFor(queuedBytes: number): number {
+  if (queuedBytes <= WRITE_BYTES) return WRITE_BYTES;
+  return queuedBytes <= 3 * CHUNK_FRAME_BYTES ? CHUNK_FRAME_BYTES : LONG_FRAME_BYTES;
+}
+
 /** Memory that the sockets of a listener share. */
 export class SocketBuffers {
   readonly incoming = Buffer.allocUnsafeSlow(READ_BYTES);
   readonly head = this.incoming.subarray(0, HEAD_BYTES);
-  readonly #short: Buffer[] = [];
-  readonly #long: Buffer[] = [];
+  /** By their length. */
+  readonly #free = new Map<number, Buffer[]>();
 
-  take(isLong = false): Buffer {
-    if (isLong) return this.#long.pop() ?? Buffer.allocUnsafeSlow(LONG_FRAME_BYTES);
-    return this.#short.pop() ?? Buffer.allocUnsafeSlow(WRITE_BYTES);
+  /** @param dataBytes that the next stream has queued */
+  take(dataBytes: number): Buffer {
+    const length = outputBytesFor(dataBytes);
+    return this.#free.get(length)?.pop() ?? Buffer.allocUnsafeSlow(length);
   }
 
   give(buffer: Buffer): void {
-    const free = buffer.length === WRITE_BYTES ? this.#short : this.#long;
+    const free = this.#free.get(buffer.length) ?? [];
     if (free.length < FREE_BUFFERS_MAX) free.push(buffer);
+    this.#free.set(buffer.length, free);
   }
 }
 
@@ -292,9 +300,11 @@ export class Http2Socket implements ConnectionHandler {
     while (this.#writing === null && !this.#isEnding && this.connection.hasOutput) {
       const isEncrypted = this.#socket instanceof TLSSocket;
       const beganMs = performance.now();
-      const hasMuch = this.connection.nextDataBytes > WRITE_BYTES;
-      const isLong = hasMuch && !isEncrypted && beganMs >= this.#shortFramesUntilMs;
-      const output = new Output(buffers.take(isLong), isEncrypted);
+      const mayBeLong = !isEncrypted && beganMs >= this.#shortFramesUntilMs;
+      const output = new Output(
+        buffers.take(mayBeLong ? this.connection.nextDataBytes : 0),
+        isEncrypted,
+      );
       const lengthBytes = this.connection.fill(output);
       if (lengthBytes === 0) {
         buffers.give(output.buffer);

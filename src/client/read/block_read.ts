@@ -306,6 +306,8 @@ export class BlockReader {
   /** Opens one more stream if the open ones are unlikely to deliver soon. */
   #hedge(streams: HedgedRead<OpenedSource>): void {
     throwIfAborted(this.#signal);
+    const isSlow = performance.now() - this.#progressMs > SLOW_MS;
+    if (isSlow) this.#context.chunkSize.noteStall();
     const { streamStallMs } = this.#context.patience;
     for (const source of streams.cancelStalled(streamStallMs)) {
       const message = `Reading from worker ${keyOf(source)} took over ${streamStallMs} ms`;
@@ -317,7 +319,7 @@ export class BlockReader {
       if (areStalled) streams.close();
     } else if (areStalled) {
       if (!this.#open(streams, this.#known)) void this.#lookForMore();
-    } else if (!this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS) {
+    } else if (!this.#hasHedgedSlow && isSlow) {
       // A relay shares this host's link, and chooses among the peers by itself.
       if (streams.sources.some(isRelay)) return;
       const holders = this.#known.filter((one) => one.isHolder && !this.#isAvoided(one));

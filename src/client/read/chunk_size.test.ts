@@ -12,4 +12,7 @@ test("chunks are long while long reads are fast", () => {
     [after(4, 1), after(64, 100), after(1, 900), after(64, 8000)],
     [false, true, true, false],
   );
+  assert.ok(after(64, 100));
+  size.noteStall();
+  assert.ok(!size.isLong);
 });

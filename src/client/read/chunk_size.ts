@@ -20,6 +20,11 @@ export class ChunkSize {
     return this.#isLong;
   }
 
+  /** Notes a read that has got no chunk for long. */
+  noteStall(): void {
+    this.#isLong = false;
+  }
+
   /** @param waitedMs for all chunks of the read, without the pauses of its reader */
   noteRead(lengthBytes: number, waitedMs: number): void {
     if (lengthBytes < SAMPLE_BYTES_MIN) return;

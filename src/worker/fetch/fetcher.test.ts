@@ -164,6 +164,16 @@ test("read-ahead runs in parallel and into the next block, and a seek has none",
     assert.ok(store.fetchedBytes > BLOCK_BYTES);
   }));
 
+test("an owner fetches all parts of a peer's long range together, and nothing else", () =>
+  withStore(
+    async ({ read, store }) => {
+      store.gate = () => until(() => store.ranges.length === 3);
+      await read({ block: 1, offset: MiB, length: 3 * MiB }, { routing: Routing.OWNER });
+      assert.equal(store.fetchedBytes, 3 * MiB);
+    },
+    { fetch: { memoryBytes: 16 * MiB } },
+  ));
+
 test("pages of two versions are not mixed, even if the masters know only the length", () =>
   withStore(async ({ read, store, fixture }) => {
     fixture.master.fingerprintOf = () => "";

@@ -5,7 +5,7 @@
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import { PAGE_BYTES, SMALL_FILE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES, SMALL_FILE_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
 import type { DataEvent } from "../api/worker_api.ts";
@@ -97,7 +97,9 @@ export class Fetcher {
     const planned = this.#extentAt(block, startBytes);
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
-    const extent = planned ?? this.#extents.start(block, this.#rangeFor(block, demand), "demand");
+    // The rest of a long chunk is read ahead, on other connections.
+    const first = { startBytes, endBytes: Math.min(demand.endBytes, startBytes + CHUNK_BYTES) };
+    const extent = planned ?? this.#extents.start(block, this.#rangeFor(block, first), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
@@ -134,7 +136,15 @@ export class Fetcher {
       block.relay === undefined ||
       (startBytes >= block.relay.requestedBytes &&
         this.#extents.admits(block, endBytes - startBytes, "demand"));
-    return mayStart ? this.#extents.start(block, range, "demand") : null;
+    if (!mayStart) return null;
+    const extent = this.#extents.start(block, range, "demand");
+    // A relayed range can be longer than one from the store. Its parts are fetched together.
+    if (block.relay === undefined) {
+      const untilBytes = block.offsetBytes + span.endBytes;
+      const rest = { ...this.#readAhead.begin(0), plannedBytes: block.offsetBytes + endBytes };
+      this.#prefetch(rest, block, { untilBytes, limitBytes: untilBytes, rangeBytes: Infinity });
+    }
+    return extent;
   }
 
   #serve(block: ColdBlock, extent: Extent, span: Span, isAwaited = false) {
@@ -270,7 +280,7 @@ export class Fetcher {
     let endBytes = Math.min(
       pageEnd(wantedBytes),
       block.lengthBytes,
-      startBytes + Math.max(this.#rangeBytesMax, this.#peerRangeBytesOf(block)),
+      startBytes + Math.max(this.#rangeBytesMax, this.#relayedRangeBytesOf(block)),
     );
     for (const other of this.#extents.of(block))
       if (other.startBytes > startBytes) endBytes = Math.min(endBytes, other.startBytes);
@@ -279,13 +289,15 @@ export class Fetcher {
     return { startBytes, endBytes: Math.min(endBytes, missingBytes) };
   }
 
-  #peerRangeBytesOf(block: ColdBlock): number {
+  /** Only relayed ranges are so long: those that may come from the store must be hedged. */
+  #relayedRangeBytesOf(block: ColdBlock): number {
+    if (block.relay === undefined) return 0;
     return Math.min(this.#deps.sources.peerBytesIn(block, PEER_RANGE_MS), this.#peerRangeBytesMax);
   }
 
   /** Moves a run past a read, and tops up its window. */
   #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
-    const { limits, store, nextOf, clock } = this.#deps;
+    const { limits, store, nextOf, clock, sources } = this.#deps;
     const fileId = fileIdOfBlock(block.id);
     this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
     const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
@@ -298,8 +310,9 @@ export class Fetcher {
       totalBytes,
       clock.monotonicMs(),
     );
-    // Ranges from peers may exceed the window, since unread extra replicas do not evict each other.
-    const promptBytes = Math.min(this.#peerRangeBytesOf(block), wantedBytes);
+    // Relayed ranges may exceed the window, since unread extra replicas do not evict each other.
+    const promptBytesMax = block.relay === undefined ? windowBytes : wantedBytes;
+    const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), promptBytesMax);
     const plan = {
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,

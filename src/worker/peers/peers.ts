@@ -6,7 +6,6 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { CHUNK_BYTES } from "../../common/limits.ts";
-import { dataPlane } from "../../data_plane/current_plane.ts";
 import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
 import { BlockChunks } from "../../rpc/block_chunks.ts";
 import type { CallOptions, Credentials } from "../../rpc/channel.ts";
@@ -31,7 +30,7 @@ const KEEPALIVE = {
 };
 /** More than for a client, which keeps its stream open: here a mistake costs a second fetch. */
 const MISSED_CHECKS_MAX = 6;
-const WINDOW_CHUNKS = 4;
+const WINDOW_BYTES = 4 * CHUNK_BYTES;
 
 export type PeerReadOptions = {
   /** Further fields of the request. */
@@ -148,7 +147,7 @@ export class Peers {
         host,
         port,
         auth: this.#auth,
-        windowBytes: WINDOW_CHUNKS * dataPlane().pool.streamChunkBytes,
+        windowBytes: WINDOW_BYTES,
         keepalive: KEEPALIVE[use],
       }),
       users: 0,

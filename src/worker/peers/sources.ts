@@ -7,7 +7,7 @@
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
 import { mark } from "../../common/marks.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { pageCountOf } from "../../kernels/block_kernel.ts";
@@ -30,6 +30,8 @@ import { type Peers, peerKey } from "./peers.ts";
  */
 const CHUNKS_PER_RANGE = 16;
 const CHUNK_MS = 15;
+/** A long chunk must take no more than this, while all ranges share the link. */
+const LONG_CHUNK_MS = 100;
 /** The link's rate is averaged over about this time. */
 const RATE_MS = 250;
 const HOLDERS_MAX = 2;
@@ -58,6 +60,8 @@ export class Sources implements BlockReads {
   readonly #lookups = new BoundedMap<BlockId, Lookup>(LOOKUPS_MAX);
   /** Bytes from peers, which count the less the longer ago they came. */
   #recent = { bytes: 0, atMs: 0 };
+  /** Ranges that are being read. */
+  #rangeCount = 0;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -72,7 +76,12 @@ export class Sources implements BlockReads {
     };
     const store = { read: fromStore };
     const sources = hasPeers(block) ? this.#sourcesOf(block, attempt, store) : [store];
-    for await (const piece of readInOrder(sources, span)) attempt.add(piece, isFromPeer);
+    this.#rangeCount++;
+    try {
+      for await (const piece of readInOrder(sources, span)) attempt.add(piece, isFromPeer);
+    } finally {
+      this.#rangeCount--;
+    }
   }
 
   peerBytesIn(block: ColdBlock, durationMs: number): number {
@@ -142,7 +151,9 @@ export class Sources implements BlockReads {
   #chunkBytesOf(block: ColdBlock, lengthBytes: number): number {
     const shareBytes = lengthBytes / (block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE);
     const wantedBytes = Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS));
-    return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), dataPlane().pool.streamChunkBytes);
+    const isFast = this.peerBytesIn(block, LONG_CHUNK_MS / this.#rangeCount) >= LONG_CHUNK_BYTES;
+    const bytesMax = isFast ? dataPlane().pool.streamChunkBytes : CHUNK_BYTES;
+    return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), bytesMax);
   }
 
   #recentBytes(addedBytes = 0): number {
