@@ -4,16 +4,15 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { readlinkSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RockpoolError } from "../common/errors.ts";
 import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
 import { detach, mountAt } from "../fuse/kernel/mount_point.ts";
 import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
 import { isRunning, type ProcessIdentity, signalProcess } from "../processes/process_table.ts";
+import { waitFor } from "../processes/supervisor.ts";
 import { withDescriptorOf } from "./descriptor.ts";
 import { StagedVolume, type VolumeMount } from "./staged_volume.ts";
 
-const POLL_MS = 20;
 /** The kubelet gives a call up after two minutes. */
 const WAIT_MS_MAX = 110_000;
 
@@ -32,12 +31,9 @@ export type MountProcessParts = {
 };
 
 async function until(what: string, isDone: () => boolean): Promise<void> {
-  for (const deadlineMs = performance.now() + WAIT_MS_MAX; !isDone(); await sleep(POLL_MS))
-    if (performance.now() > deadlineMs)
-      throw new RockpoolError(
-        "DEADLINE_EXCEEDED",
-        `The mount has not ${what} yet: see the driver's log`,
-      );
+  if (await waitFor(isDone, WAIT_MS_MAX)) return;
+  const message = `The mount has not ${what} yet: see the driver's log`;
+  throw new RockpoolError("DEADLINE_EXCEEDED", message);
 }
 
 function isInThisContainer({ pid }: ProcessIdentity): boolean {

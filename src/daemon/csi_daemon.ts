@@ -7,7 +7,6 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { UserClients } from "../client/user_clients.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
-import { invariant } from "../common/invariant.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import { CsiKeys } from "../conf/csi_keys.ts";
 import { knownNames } from "../conf/keys.ts";
@@ -20,8 +19,7 @@ import { type MountProcessEvent, MountProcesses } from "../csi/mount_processes.t
 import { nodeService } from "../csi/node.ts";
 import type { VolumeMount } from "../csi/staged_volume.ts";
 import { PidFile } from "../processes/pid_file.ts";
-import { readProcess } from "../processes/process_table.ts";
-import { startDaemon } from "../processes/spawn_daemon.ts";
+import { startDaemon } from "../processes/supervisor.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
 import { H2Server } from "../rpc/h2_server.ts";
 import { trustingAuthenticator } from "../rpc/sasl.ts";
@@ -72,7 +70,7 @@ class CsiDaemon implements Daemon {
     const { configuration, telemetry } = context;
     const root = makeStateRoot(context);
     this.#context = context;
-    this.#owner = new PidFile(join(root, "driver.pid"), () => true);
+    this.#owner = new PidFile(join(root, "driver.pid"));
     this.#clients = userClients(configuration, neededLogin(configuration));
     this.#server = new H2Server({
       authenticator: trustingAuthenticator("kubelet"),
@@ -153,10 +151,8 @@ class CsiDaemon implements Daemon {
 
   /** Renames the socket into place, so the end of the previous driver does not remove it. */
   async #takeCharge(socket: string): Promise<void> {
-    const own = readProcess(process.pid);
-    invariant(own !== null, "a process finds itself");
-    this.#owner.note(own);
-    const hidden = join(dirname(socket), `.rockpool-${own.pid}`);
+    this.#owner.note(process.pid);
+    const hidden = join(dirname(socket), `.rockpool-${process.pid}`);
     rmSync(hidden, { force: true });
     await this.#server.listenAt(hidden);
     chmodSync(hidden, 0o600);

@@ -13,8 +13,8 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces, userInfo } from "node:os";
 import { dirname } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
+import { orTimeout } from "../world/waiting.ts";
 import { type HostEntry, parseHost } from "./hosts_file.ts";
 import { afterArrival, remoteScript, sshOptions, sshTarget, sshTrouble } from "./remote_shell.ts";
 
@@ -112,7 +112,7 @@ export function runProgram(
         : `no end after ${Math.round(timeoutMs / 1000)} s`;
       endSoon(child);
       // A child of the program may keep its output open; that is not awaited.
-      void sleep(2 * KILL_AFTER_MS, undefined, { ref: false }).then(() => done(null));
+      setTimeout(done, 2 * KILL_AFTER_MS, null).unref();
     };
     const done = (exitCode: number | null) => {
       clearTimeout(timer);
@@ -138,8 +138,7 @@ function ownAddresses(): ReadonlySet<string> {
 async function addressesOf(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   const found = lookup(host, { all: true }).catch(() => []); // ~/.ssh/config may have it
-  const late = sleep(RESOLVE_WITHIN_MS, [], { ref: false });
-  return (await Promise.race([found, late])).map(({ address }) => address);
+  return ((await orTimeout(found, RESOLVE_WITHIN_MS)) ?? []).map(({ address }) => address);
 }
 
 /**

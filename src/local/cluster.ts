@@ -10,13 +10,8 @@
 import { resolve } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { findLeader } from "../processes/probe.ts";
-import {
-  beginMaking,
-  prepareFolders,
-  readShape,
-  removeRunFile,
-  writeShape,
-} from "./cluster_files.ts";
+import { waitFor } from "../processes/supervisor.ts";
+import { beginMaking, prepareFolders, readShape, writeShape } from "./cluster_files.ts";
 import { requireOwnPlace, requireUnused } from "./place.ts";
 import {
   type ClusterShape,
@@ -27,11 +22,13 @@ import {
 } from "./plan.ts";
 import {
   type LocalCluster,
-  pause,
+  PROBE_TIMEOUT_MS,
+  READY_TIMEOUT_MS,
   requireFreePorts,
   runningIdentity,
   type Started,
   startNode,
+  type WaitedFor,
   waitUntilHealthy,
 } from "./processes.ts";
 
@@ -143,38 +140,13 @@ export function existingCluster(parts: LocalParts, dir: string): LocalCluster {
   return { dir: absolute, nodes: planNodes(shape), mainScript: parts.mainScript, definitions: [] };
 }
 
-/** Time limit for a start; a cluster on a busy machine may need a while. */
-export const READY_TIMEOUT_MS = 30_000;
-const POLL_MS = 20;
-const ASK_TIMEOUT_MS = 500;
-
 export type StartedNode = Started & { readonly node: LocalNode };
 
 /** Starts all processes that do not run. */
 export function startDown(cluster: LocalCluster): readonly StartedNode[] {
   return cluster.nodes
     .filter((node) => runningIdentity(cluster, node) === null)
-    .map((node) => {
-      removeRunFile(cluster.dir, node);
-      return { node, ...startNode(cluster, node) };
-    });
-}
-
-/** A process that was started, with the position in its log where this run begins. */
-export type WaitedFor = Pick<StartedNode, "node" | "logFromByte">;
-
-/** Waits for all processes; the first failure ends the wait. */
-async function allHealthy(cluster: LocalCluster, started: readonly WaitedFor[]): Promise<void> {
-  const failed = new AbortController();
-  const wait = async ({ node, logFromByte }: WaitedFor) => {
-    try {
-      await waitUntilHealthy(cluster, node, READY_TIMEOUT_MS, logFromByte, failed.signal);
-    } catch (error) {
-      failed.abort();
-      throw error;
-    }
-  };
-  await Promise.all(started.map(wait));
+    .map((node) => ({ node, ...startNode(cluster, node) }));
 }
 
 /**
@@ -186,24 +158,15 @@ export async function waitUntilServing(
   started: readonly WaitedFor[],
 ): Promise<LocalNode> {
   const masters = cluster.nodes.filter((node) => node.kind === "master");
-  await allHealthy(cluster, started);
-  const startedMs = performance.now();
-  for (;;) {
-    const leader = await findLeader(masters, ASK_TIMEOUT_MS);
-    if (leader !== null) return leader;
+  const fail = (message: string): never => {
+    throw new RockpoolError("UNAVAILABLE", message, `See the logs in ${cluster.dir}/logs`);
+  };
+  await waitUntilHealthy(cluster, started);
+  const leader = await waitFor(async () => {
+    const found = await findLeader(masters, PROBE_TIMEOUT_MS);
     const running = masters.filter((node) => runningIdentity(cluster, node) !== null).length;
-    if (running <= masters.length / 2)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `Only ${running} of ${masters.length} masters run`,
-        `See the logs in ${cluster.dir}/logs`,
-      );
-    if (performance.now() - startedMs > READY_TIMEOUT_MS)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `No master leads after ${READY_TIMEOUT_MS} ms`,
-        `See the logs in ${cluster.dir}/logs`,
-      );
-    await pause(POLL_MS);
-  }
+    if (found !== null || running > masters.length / 2) return found;
+    return fail(`Only ${running} of ${masters.length} masters run`);
+  }, READY_TIMEOUT_MS);
+  return leader ?? fail(`No master leads after ${READY_TIMEOUT_MS} ms`);
 }

@@ -190,7 +190,7 @@ export function readRunFile(dir: string, node: LocalNode): ProcessIdentity | nul
 }
 
 export function writeRunFile(dir: string, node: LocalNode, identity: ProcessIdentity): void {
-  writeAtomically(runFile(dir, node), `${JSON.stringify(identity)}\n`);
+  writeAtomically(runFile(dir, node), `${JSON.stringify(identity, ["pid", "startTicks"])}\n`);
 }
 
 export function removeRunFile(dir: string, node: LocalNode): void {

@@ -23,17 +23,17 @@ import {
   type LocalParts,
   type OpenOptions,
   openCluster,
-  READY_TIMEOUT_MS,
   startDown,
   waitUntilServing,
 } from "./cluster.ts";
-import { clientConfDir, isLocalCluster, removeRunFile } from "./cluster_files.ts";
+import { clientConfDir, isLocalCluster } from "./cluster_files.ts";
 import { deadMounts, runningGateways, stopGateways } from "./gateways.ts";
 import { requireOwnPlace } from "./place.ts";
 import { type ClusterShape, HOST, type LocalNode } from "./plan.ts";
 import {
   drainWorkers,
   type LocalCluster,
+  READY_TIMEOUT_MS,
   requireFreePorts,
   runningIdentity,
   startNode,
@@ -205,10 +205,9 @@ async function startOne(
     return;
   }
   await requireFreePorts([node]);
-  removeRunFile(cluster.dir, node);
   const { child, identity, logFromByte } = startNode(cluster, node);
   child.unref();
-  await waitUntilHealthy(cluster, node, READY_TIMEOUT_MS, logFromByte);
+  await waitUntilHealthy(cluster, [{ node, logFromByte }]);
   for (const line of saveSecurity(cluster, node)) context.say(line);
   context.say(`${node.kind} ${node.number} runs (pid ${identity.pid})`);
 }
@@ -241,10 +240,11 @@ async function start(
   return 0;
 }
 
-function adminOf(cluster: LocalCluster, nodes: readonly LocalNode[]): JournalAdminClient {
+function adminOf(cluster: LocalCluster, nodes = cluster.nodes): JournalAdminClient {
+  const masters = nodes.filter(({ kind }) => kind === "master");
   const configuration = clientConfiguration(cluster);
   return new JournalAdminClient({
-    masters: nodes.map(({ rpcPort }) => ({ host: HOST, port: rpcPort })),
+    masters: masters.map(({ rpcPort }) => ({ host: HOST, port: rpcPort })),
     auth: { kind: "simple", user: userInfo().username, tls: dialTls(configuration) },
     patienceMs: ADMIN_PATIENCE_MS,
   });
@@ -257,10 +257,7 @@ async function prepareStopOf(
   isForced: boolean,
   context: LocalContext,
 ): Promise<void> {
-  const admin = adminOf(
-    cluster,
-    cluster.nodes.filter(({ kind }) => kind === "master"),
-  );
+  const admin = adminOf(cluster);
   const own = adminOf(cluster, [node]);
   try {
     await prepareStop({ admin, own, isForced, say: context.say });
@@ -283,10 +280,7 @@ async function add(
     context.say(`${path} has lists of its own: add master ${node.number} there by hand`);
   const cluster = { ...existingCluster(context, open.dir), definitions: open.definitions };
   await startOne(cluster, node, context);
-  const admin = adminOf(
-    cluster,
-    cluster.nodes.filter(({ kind }) => kind === "master"),
-  );
+  const admin = adminOf(cluster);
   try {
     const address = `${HOST}:${node.journalPort}`;
     const { leader } = await admin.look();

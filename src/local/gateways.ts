@@ -6,13 +6,12 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { invariant } from "../common/invariant.ts";
 import { isDeadMount } from "../processes/dead_mount.ts";
 import { PidFile } from "../processes/pid_file.ts";
-import { isRunning, type ProcessIdentity, readProcess } from "../processes/process_table.ts";
+import { isRunning, type ProcessIdentity } from "../processes/process_table.ts";
+import { stopProcess } from "../processes/supervisor.ts";
 import { isLocalCluster, madeIn } from "./cluster_files.ts";
 import { isSameFolder } from "./place.ts";
-import { stopProcess } from "./processes.ts";
 
 export type GatewayKind = "proxy" | "mount";
 export type Gateway = { readonly kind: string; readonly identity: ProcessIdentity };
@@ -27,10 +26,8 @@ const folderNoteOf = ({ path }: PidFile) => path.replace(/pid$/, "folder");
 
 /** Makes this process a part of the cluster. @throws Error when it may not write to its folder */
 export function registerGateway(dir: string, kind: GatewayKind, folder = ""): void {
-  const own = readProcess(process.pid);
-  invariant(own !== null, "a process finds itself");
-  const file = pidFileOf(dir, `${kind}-${own.pid}.pid`);
-  file.note(own);
+  const file = pidFileOf(dir, `${kind}-${process.pid}.pid`);
+  file.note(process.pid);
   if (kind === "mount") writeFileSync(folderNoteOf(file), folder);
 }
 
@@ -65,7 +62,7 @@ export async function deadMounts(dir: string): Promise<readonly string[]> {
 /** Must precede the stop of masters and workers, to which gateways flush their open files. */
 export async function stopGateways(dir: string, say: (line: string) => void): Promise<void> {
   const stop = async ({ kind, identity }: Gateway) => {
-    const result = await stopProcess(identity, STOP_TIMEOUT_MS);
+    const result = await stopProcess(identity, { timeoutMs: STOP_TIMEOUT_MS });
     const name = `${kind} (pid ${identity.pid})`;
     if (isRunning(identity)) say(`${name} belongs to another user: sudo kill ${identity.pid}`);
     else say(`${name} ${result === "killed" ? "did not end and was killed" : "stopped"}`);

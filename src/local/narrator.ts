@@ -8,8 +8,9 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { askHealth, findLeader } from "../processes/probe.ts";
+import { sleep } from "../world/waiting.ts";
 import type { LocalNode } from "./plan.ts";
-import { type LocalCluster, pause, runningIdentity } from "./processes.ts";
+import { type LocalCluster, runningIdentity } from "./processes.ts";
 
 const ASK_EVERY_MS = 20;
 const ASK_TIMEOUT_MS = 250;
@@ -77,7 +78,7 @@ export class Narrator {
   /** Runs until `stop`. */
   async watch(): Promise<void> {
     for (let round = 1; !this.#isStopped; round += 1) {
-      await pause(WATCH_EVERY_MS);
+      await sleep(WATCH_EVERY_MS);
       for (const node of this.#cluster.nodes) this.#look(node);
       if (round % LEADER_EVERY_ROUNDS === 0) await this.#lookForChange();
     }
@@ -124,7 +125,7 @@ export class Narrator {
   async #tellSuccession(lostMs: number): Promise<void> {
     this.#isSearching = true;
     let isTold = false;
-    for (; !this.#isStopped; await pause(ASK_EVERY_MS)) {
+    for (; !this.#isStopped; await sleep(ASK_EVERY_MS)) {
       const next = await this.#findSuccessor();
       const tookMs = Math.round(performance.now() - lostMs);
       if (next !== null) {
@@ -169,7 +170,7 @@ export class Narrator {
   async #tellReturn(node: LocalNode): Promise<void> {
     const startedMs = performance.now();
     this.#returning.add(node);
-    for (; !this.#isStopped && this.#up.has(node); await pause(ASK_EVERY_MS)) {
+    for (; !this.#isStopped && this.#up.has(node); await sleep(ASK_EVERY_MS)) {
       const health = await askHealth(node, ASK_TIMEOUT_MS);
       if (health?.isHealthy === true && this.#up.has(node)) {
         const role = health.isServing

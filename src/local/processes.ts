@@ -5,17 +5,10 @@
 import type { ChildProcess } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { messageOf, RockpoolError } from "../common/errors.ts";
-import { lastLines, REFUSAL_AFTER_MS, requireNotKeptOut } from "../processes/daemon_log.ts";
-import { drainProcess } from "../processes/drain_watch.ts";
-import { describeTaken, takenPorts } from "../processes/ports.ts";
+import { requireFree } from "../processes/ports.ts";
 import { askHealth } from "../processes/probe.ts";
-import {
-  folderOf,
-  isRunning,
-  type ProcessIdentity,
-  signalProcess,
-} from "../processes/process_table.ts";
-import { spawnDaemon } from "../processes/spawn_daemon.ts";
+import { folderOf, isRunning, type ProcessIdentity } from "../processes/process_table.ts";
+import { awaitReady, spawnDaemon, stopProcess } from "../processes/supervisor.ts";
 import {
   logFile,
   nodeConfDir,
@@ -44,7 +37,7 @@ export type Started = {
   readonly logFromByte: number;
 };
 
-export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+const nameOf = ({ kind, number }: LocalNode) => `${kind} ${number}`;
 
 /**
  * Removes variables that change where daemons find their configuration, so that this does not
@@ -74,97 +67,48 @@ export function startNode(cluster: LocalCluster, node: LocalNode): Started {
   if (node.kind === "master") endTrialAccess(cluster, node);
   const home = nodeDir(cluster.dir, node);
   const log = logFile(cluster.dir, node);
-  const { child, process, logFromByte } = spawnDaemon({
-    mainScript: cluster.mainScript,
-    kind: node.kind,
-    confDir: nodeConfDir(cluster.dir, node),
-    definitions: cluster.definitions,
-    cwd: home,
-    env: { ...daemonEnvironment(), ALLUXIO_HOME: home },
-    logFile: log,
-  });
-  if (process === null)
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      `Cannot start ${node.kind} ${node.number}`,
-      `See ${log}`,
-    );
-  const identity = { pid: process.pid, startTicks: process.startTicks };
+  const { mainScript, definitions } = cluster;
+  const env = { ...daemonEnvironment(), ALLUXIO_HOME: home };
+  const confDir = nodeConfDir(cluster.dir, node);
+  const command = { mainScript, kind: node.kind, confDir, definitions, cwd: home, env };
+  const { child, identity, logFromByte } = spawnDaemon(command, log);
+  if (identity === null)
+    throw new RockpoolError("UNAVAILABLE", `Cannot start ${nameOf(node)}`, `See ${log}`);
   writeRunFile(cluster.dir, node, identity);
   return { child, identity, logFromByte };
 }
 
-/** @throws RockpoolError UNAVAILABLE with every taken port and its process */
-export async function requireFreePorts(nodes: readonly LocalNode[]): Promise<void> {
-  const taken = await takenPorts(nodes.flatMap(portsOf));
-  if (taken.length > 0)
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      describeTaken(taken),
-      "End that program, or shift all ports of this cluster with --port-offset N",
-    );
+export function requireFreePorts(nodes: readonly LocalNode[]): Promise<void> {
+  const remedy = "End that program, or shift all ports of this cluster with --port-offset N";
+  return requireFree(nodes.flatMap(portsOf), remedy);
 }
 
-const POLL_MS = 20;
-const PROBE_TIMEOUT_MS = 500;
-/** Number of lines of a log that are shown. */
-const LOG_LINES = 8;
+/** Time limit for a start; a cluster on a busy machine may need a while. */
+export const READY_TIMEOUT_MS = 30_000;
+export const PROBE_TIMEOUT_MS = 500;
 
-/**
- * Waits until the process is healthy.
- * @param logFromByte position in the log where this run begins
- * @param signal ends the wait, for example when another process of the cluster has failed
- * @throws RockpoolError UNAVAILABLE when it ends, or is not ready in time, with the end of its log;
- * FAILED_PRECONDITION when the other masters refuse it
- */
-export async function waitUntilHealthy(
-  cluster: LocalCluster,
-  node: LocalNode,
-  timeoutMs: number,
-  logFromByte: number,
-  signal: AbortSignal | null = null,
-): Promise<void> {
-  const startedMs = performance.now();
-  const log = logFile(cluster.dir, node);
-  const fail = (what: string) =>
-    new RockpoolError(
-      "UNAVAILABLE",
-      `${node.kind} ${node.number} ${what}; its log ends with:\n${lastLines(log, logFromByte, LOG_LINES)}`,
-      `See ${log}`,
-    );
-  while ((await askHealth(node, PROBE_TIMEOUT_MS))?.isHealthy !== true) {
-    if (signal?.aborted === true) return;
-    if (runningIdentity(cluster, node) === null) throw fail("ended");
-    const isSlow = performance.now() - startedMs > REFUSAL_AFTER_MS;
-    if (node.kind === "master" && isSlow)
-      requireNotKeptOut(log, logFromByte, `master ${node.number}`);
-    if (performance.now() - startedMs > timeoutMs) throw fail(`is not ready after ${timeoutMs} ms`);
-    await pause(POLL_MS);
-  }
+/** A process that was started, with the position in its log where this run begins. */
+export type WaitedFor = { readonly node: LocalNode; readonly logFromByte: number };
+
+/** Waits for all processes; the first failure ends the wait. @throws as `awaitReady` */
+export async function waitUntilHealthy(cluster: LocalCluster, started: readonly WaitedFor[]) {
+  const over = new AbortController();
+  const wait = ({ node, logFromByte }: WaitedFor) => {
+    const ended = () => (runningIdentity(cluster, node) === null ? "ended" : null);
+    const run = { logFile: logFile(cluster.dir, node), logFromByte, ended };
+    return awaitReady(run, {
+      check: async () =>
+        over.signal.aborted || (await askHealth(node, PROBE_TIMEOUT_MS))?.isHealthy === true,
+      timeoutMs: READY_TIMEOUT_MS,
+      describe: (why) => `${nameOf(node)} ${why}; its log ends with:`,
+      master: node.kind === "master" && nameOf(node),
+    });
+  };
+  await Promise.all(started.map(wait)).finally(() => over.abort());
 }
 
 /** A daemon that does not end within this time is killed. */
 export const STOP_TIMEOUT_MS = 10_000;
-
-export type StopResult = "stopped" | "killed" | "wasNotRunning";
-
-/** Sends SIGTERM, waits, then sends SIGKILL. */
-export async function stopProcess(
-  identity: ProcessIdentity,
-  timeoutMs: number,
-): Promise<StopResult> {
-  if (!signalProcess(identity, "SIGTERM")) return "wasNotRunning";
-  const startedMs = performance.now();
-  let result: StopResult = "stopped";
-  while (isRunning(identity)) {
-    if (performance.now() - startedMs > timeoutMs && result === "stopped") {
-      result = "killed";
-      signalProcess(identity, "SIGKILL");
-    }
-    await pause(POLL_MS);
-  }
-  return result;
-}
 
 /** Longer than a draining worker waits for a leader. */
 const DRAIN_SILENCE_MS = 30_000;
@@ -183,45 +127,32 @@ export async function drainWorkers(
   const drain = async (node: LocalNode) => {
     const identity = node.kind === "worker" ? runningIdentity(cluster, node) : null;
     if (identity === null) return;
-    await drainProcess(identity, {
-      logFile: logFile(cluster.dir, node),
-      silenceMaxMs: DRAIN_SILENCE_MS,
-      signal: cut.signal,
-      onReport(text, isFinal) {
-        if (isFinal) sayError(`worker ${node.number}: ${text}`);
-        else say(`worker ${node.number}: ${text}; Ctrl-C stops at once`);
-      },
+    const onReport = (text: string, isFinal: boolean) => {
+      if (isFinal) sayError(`${nameOf(node)}: ${text}`);
+      else say(`${nameOf(node)}: ${text}; Ctrl-C stops at once`);
+    };
+    await stopProcess(identity, {
+      ...{ timeoutMs: DRAIN_SILENCE_MS, isSoft: true, signal: cut.signal },
+      drain: { logFile: logFile(cluster.dir, node), onReport },
     });
   };
   process.on("SIGINT", onInterrupt);
   await Promise.all(nodes.map(drain)).finally(() => process.off("SIGINT", onInterrupt));
 }
 
-/** Stops only the process that was started for this node. A worker's drain is cut short. */
-export async function stopNode(cluster: LocalCluster, node: LocalNode): Promise<StopResult> {
-  const identity = readRunFile(cluster.dir, node);
-  const stopped = identity === null ? "wasNotRunning" : stopProcess(identity, STOP_TIMEOUT_MS);
-  if (identity !== null && node.kind === "worker") signalProcess(identity, "SIGINT");
-  const result = await stopped;
-  removeRunFile(cluster.dir, node);
-  return result;
-}
-
-/**
- * Stops all nodes, even if some fail.
- * @returns lines about problems
- */
-export async function stopNodes(
-  cluster: LocalCluster,
-  nodes: readonly LocalNode[],
-): Promise<readonly string[]> {
-  const outcomes = await Promise.allSettled(nodes.map((node) => stopNode(cluster, node)));
-  return outcomes.flatMap((outcome, at) => {
-    const node = nodes[at];
-    const name = `${node?.kind} ${node?.number}`;
-    if (outcome.status === "rejected") return [`${name}: ${messageOf(outcome.reason)}`];
-    return outcome.value === "killed"
-      ? [`${name} did not end in ${STOP_TIMEOUT_MS} ms and was killed`]
-      : [];
-  });
+/** Stops all nodes, even if some fail, and cuts drains short. @returns lines about problems */
+export async function stopNodes(cluster: LocalCluster, nodes: readonly LocalNode[]) {
+  const problems: string[] = [];
+  const stop = async (node: LocalNode) => {
+    const identity = readRunFile(cluster.dir, node);
+    const signal = node.kind === "worker" ? AbortSignal.abort() : null;
+    const how = { timeoutMs: STOP_TIMEOUT_MS, signal };
+    if (identity !== null && (await stopProcess(identity, how)) === "killed")
+      problems.push(`${nameOf(node)} did not end in ${STOP_TIMEOUT_MS} ms and was killed`);
+    removeRunFile(cluster.dir, node);
+  };
+  const report = (node: LocalNode, error: unknown) =>
+    problems.push(`${nameOf(node)}: ${messageOf(error)}`);
+  await Promise.all(nodes.map((node) => stop(node).catch((error) => report(node, error))));
+  return problems;
 }

@@ -7,7 +7,7 @@
  * failure ends the restart, and the remaining masters are not touched.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import {
   type JournalAdminClient,
   type JournalView,
@@ -15,6 +15,7 @@ import {
 } from "../client/admin/journal_admin.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { RaftReport } from "../proto/gen/rockpool_internal.ts";
+import { poll, sleep } from "../world/waiting.ts";
 
 export type RollingMaster = {
   /** Name for messages: its host, or "master 2". */
@@ -107,26 +108,23 @@ class Rolling {
 
   /** @returns the number of entries that it lacked at first */
   async #catchUp({ name, address }: RollingMaster): Promise<number> {
-    const deadlineMs = performance.now() + this.#options.catchUpWithinMs;
+    const timeoutMs = this.#options.catchUpWithinMs;
     let goal: number | null = null;
     let lacked = 0;
-    for (;;) {
+    const hasCaughtUp = async () => {
       const { leader, answers } = await this.#options.admin.look();
       const own = answers.find(({ report }) => report?.address === address)?.report ?? null;
-      if (leader !== null && own !== null) {
-        if (goal === null) lacked = Math.max(0, leader.commitIndex - own.lastIndex);
-        goal ??= leader.commitIndex;
-        const isMember = leader.members.some(
-          (member) => member.address === address && member.isVoter && member.isAvailable,
-        );
-        if (isMember && own.appliedIndex >= goal && own.promisedIndex === undefined) return lacked;
-      }
-      if (performance.now() > deadlineMs)
-        throw this.#stopped(
-          `${name} runs again and has not caught up after ${Math.round(this.#options.catchUpWithinMs / 1000)} s`,
-        );
-      await sleep(LOOK_EVERY_MS);
-    }
+      if (leader === null || own === null) return false;
+      if (goal === null) lacked = Math.max(0, leader.commitIndex - own.lastIndex);
+      goal ??= leader.commitIndex;
+      const isMember = leader.members.some(
+        (member) => member.address === address && member.isVoter && member.isAvailable,
+      );
+      return isMember && own.appliedIndex >= goal && own.promisedIndex === undefined;
+    };
+    if (await poll(hasCaughtUp, { everyMs: LOOK_EVERY_MS, timeoutMs })) return lacked;
+    const seconds = Math.round(timeoutMs / 1000);
+    throw this.#stopped(`${name} runs again and has not caught up after ${seconds} s`);
   }
 
   async #restartLeader(): Promise<void> {

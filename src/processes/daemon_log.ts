@@ -1,9 +1,10 @@
 /**
- * Reads the log of a daemon that is starting, from the position where this start begins.
+ * Reads the log of a daemon that is starting or stopping, from a position on.
  * @module
  */
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { RockpoolError } from "../common/errors.ts";
+import { visible } from "../common/visible.ts";
 
 /** Enough for the lines of a start. */
 const LOOK_BYTES_MAX = 256 * 1024;
@@ -13,7 +14,7 @@ export function logEnd(path: string): number {
   return existsSync(path) ? statSync(path).size : 0;
 }
 
-export function textAfter(path: string, fromByte: number): string {
+function textAfter(path: string, fromByte: number): string {
   const bytes = Buffer.alloc(Math.max(0, Math.min(LOOK_BYTES_MAX, logEnd(path) - fromByte)));
   if (bytes.length === 0) return "";
   const descriptor = openSync(path, "r");
@@ -25,14 +26,27 @@ export function textAfter(path: string, fromByte: number): string {
 }
 
 /** The last lines after the given position. */
-export function lastLines(path: string, fromByte: number, count: number): string {
+export function lastLines(path: string, fromByte: number, count = Infinity): string {
   if (!existsSync(path)) return "";
   const text = readFileSync(path).subarray(fromByte).toString();
   return text.trimEnd().split("\n").slice(-count).join("\n");
 }
 
-/** A refusal by another master counts only when this one does not serve after this time. */
-export const REFUSAL_AFTER_MS = 2000;
+const DRAIN_REPORT = /\b(draining|drainIncomplete)\b.*?\btext"?[=:]"((?:[^"\\]|\\.)*)"/g;
+
+/** @returns a function that gives the reports of a draining worker since its last call */
+export function drainReports(path: string) {
+  let fromByte = logEnd(path);
+  return () => {
+    const text = textAfter(path, fromByte);
+    const lines = text.slice(0, text.lastIndexOf("\n") + 1);
+    fromByte += Buffer.byteLength(lines);
+    return [...lines.matchAll(DRAIN_REPORT)].map(([, kind, escaped = ""]) => ({
+      text: visible(escaped),
+      isFinal: kind === "drainIncomplete",
+    }));
+  };
+}
 
 /** Matches the event in the log, in text or JSON format. */
 const REFUSAL = /\brefusedByPeer\b.*\breason"?[=:]"?wiped\b/;

@@ -13,7 +13,7 @@ export class PidFile {
   readonly #isOurs: (command: string) => boolean;
 
   /** @param isOurs whether a command line is that of the daemon */
-  constructor(path: string, isOurs: (command: string) => boolean) {
+  constructor(path: string, isOurs = (_command: string) => true) {
     this.path = path;
     this.#isOurs = isOurs;
   }
@@ -23,10 +23,12 @@ export class PidFile {
     return existsSync(this.path) ? readFileSync(this.path, "utf8") : "";
   }
 
-  /** Writes the file with a rename, so that it is never incomplete. */
-  note({ pid, startTicks }: ProcessIdentity): void {
+  /** Records a process, unless it has ended. The file is renamed, so it is never incomplete. */
+  note(pid: number | undefined): void {
+    const found = pid === undefined ? null : readProcess(pid);
+    if (found === null) return;
     const temporary = `${this.path}.${process.pid}.tmp`;
-    writeFileSync(temporary, `${pid} ${startTicks}\n`);
+    writeFileSync(temporary, `${pid} ${found.startTicks}\n`);
     renameSync(temporary, this.path);
   }
 

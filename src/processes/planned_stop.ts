@@ -6,14 +6,11 @@
  * is a master of a cluster without a leader, which has no quorum to lose.
  * @module
  */
-import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type JournalAdminClient,
-  type JournalView,
-  remainingVoters,
-} from "../client/admin/journal_admin.ts";
+
+import { type JournalAdminClient, remainingVoters } from "../client/admin/journal_admin.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { RaftReport } from "../proto/gen/rockpool_internal.ts";
+import { poll } from "../world/waiting.ts";
 
 export type PlannedStop = {
   /** A client for all masters. */
@@ -25,17 +22,7 @@ export type PlannedStop = {
 };
 
 /** Time to wait for a leader, since an election may be in progress. */
-const LEADER_WITHIN_MS = 3000;
-const LOOK_EVERY_MS = 100;
-
-async function viewWithLeader({ admin }: PlannedStop): Promise<JournalView> {
-  const deadlineMs = performance.now() + LEADER_WITHIN_MS;
-  for (;;) {
-    const view = await admin.look();
-    if (view.leader !== null || performance.now() > deadlineMs) return view;
-    await sleep(LOOK_EVERY_MS);
-  }
-}
+const LEADER_WAIT = { timeoutMs: 3000, everyMs: 100 };
 
 function requireQuorum(leader: RaftReport, address: string): void {
   const { isQuorum, needed, up, down } = remainingVoters(leader.members, address);
@@ -67,7 +54,7 @@ function heirOf(leader: RaftReport): string | null {
 export async function prepareStop(stop: PlannedStop): Promise<void> {
   const [self] = (await stop.own.look()).answers;
   if (self === undefined || self.report === null) return;
-  const { leader } = await viewWithLeader(stop);
+  const leader = await poll(async () => (await stop.admin.look()).leader, LEADER_WAIT);
   if (leader === null) return;
   const { address } = self.report;
   if (!stop.isForced) requireQuorum(leader, address);

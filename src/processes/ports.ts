@@ -3,6 +3,7 @@
  * @module
  */
 import { createServer } from "node:net";
+import { RockpoolError } from "../common/errors.ts";
 import { MASKED } from "../conf/configuration.ts";
 import { holdsSecret } from "../conf/keys.ts";
 import { portOwner } from "./process_table.ts";
@@ -50,4 +51,10 @@ export function describeTaken(taken: readonly NamedPort[]): string {
       return `Port ${port} (${use}) is taken by ${who}`;
     })
     .join("\n");
+}
+
+/** @throws RockpoolError UNAVAILABLE with every taken port and its process */
+export async function requireFree(ports: readonly NamedPort[], remedy: string): Promise<void> {
+  const taken = await takenPorts(ports);
+  if (taken.length > 0) throw new RockpoolError("UNAVAILABLE", describeTaken(taken), remedy);
 }

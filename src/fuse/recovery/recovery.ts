@@ -4,7 +4,6 @@
  */
 import { rmSync } from "node:fs";
 import { PidFile } from "../../processes/pid_file.ts";
-import { readProcess } from "../../processes/process_table.ts";
 import type { SavedState } from "./rows.ts";
 import { Standby } from "./standby.ts";
 import { PID_FILE_VARIABLE, StateFolder } from "./state_folder.ts";
@@ -30,8 +29,8 @@ export class Recovery {
     folder.countStart(Date.now());
     folder.setSuccessor(mainScript);
     folder.note("server", process.pid);
-    const [pidFile, own] = [process.env[PID_FILE_VARIABLE], readProcess(process.pid)];
-    if (pidFile !== undefined && own !== null) new PidFile(pidFile, () => true).note(own);
+    const pidFile = process.env[PID_FILE_VARIABLE];
+    if (pidFile !== undefined) new PidFile(pidFile).note(process.pid);
     return folder.device === null ? null : readStateLog(folder.log);
   }
 

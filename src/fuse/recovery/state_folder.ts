@@ -13,7 +13,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { join } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { PidFile } from "../../processes/pid_file.ts";
-import { type ProcessIdentity, readProcess } from "../../processes/process_table.ts";
+import type { ProcessIdentity } from "../../processes/process_table.ts";
 
 /** Tells a mount's process its folder. Without one, the mount ends with the process. */
 export const STATE_VARIABLE = "ROCKPOOL_FUSE_STATE";
@@ -100,12 +100,11 @@ export class StateFolder {
   }
 
   #pidFile(role: Role): PidFile {
-    return new PidFile(join(this.path, `${role}.pid`), () => true);
+    return new PidFile(join(this.path, `${role}.pid`));
   }
 
   note(role: Role, pid: number | undefined): void {
-    const found = pid === undefined ? null : readProcess(pid);
-    if (found !== null) this.#pidFile(role).note(found);
+    this.#pidFile(role).note(pid);
   }
 
   running(role: Role): ProcessIdentity | null {

@@ -9,8 +9,7 @@
 
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { isMountReadOnly, MountKeys } from "../../conf/mount_keys.ts";
 import { fusermountLauncher, isRoot } from "../../fuse/kernel/fusermount.ts";
@@ -31,19 +30,23 @@ import { lastLines, logEnd } from "../../processes/daemon_log.ts";
 import { isDeadMount } from "../../processes/dead_mount.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { isRunning } from "../../processes/process_table.ts";
-import { type DaemonCommand, runDaemon, spawnDaemon } from "../../processes/spawn_daemon.ts";
-import { makeFolder } from "../../world/folders.ts";
+import {
+  awaitReady,
+  type DaemonCommand,
+  runDaemon,
+  spawnDaemon,
+  waitFor,
+} from "../../processes/supervisor.ts";
 import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
+import { makeLogsFolder } from "./host_daemon.ts";
 import { followSuccessors, handOver, newStateFolder } from "./mount_recovery.ts";
 
 /** Masters that elect a leader answer sooner. */
 const ANSWER_WITHIN_MS = 15_000;
 const MOUNTED_WITHIN_MS = 30_000;
-const LOOK_EVERY_MS = 20;
-const LOG_LINES = 8;
 /** Files that are still open are written to the cluster within this time. */
 const ENDED_WITHIN_MS = 120_000;
 
@@ -96,36 +99,23 @@ async function wantedOf(session: Session, [path, folder]: readonly string[]): Pr
 async function mountInBackground(
   session: Session,
   { folder, path }: Wanted,
-  command: Omit<DaemonCommand, "logFile">,
+  command: DaemonCommand,
 ): Promise<void> {
   const { logFile, pidFile } = placesOf(session, folder);
-  const { child, process, logFromByte } = spawnDaemon({ ...command, logFile });
-  let ended: string | null = null;
-  child.once("error", (error) => {
-    ended = messageOf(error);
+  const run = spawnDaemon(command, logFile);
+  pidFile.note(run.child.pid);
+  run.child.unref();
+  await awaitReady(run, {
+    check: () => isServed(folder),
+    timeoutMs: MOUNTED_WITHIN_MS,
+    describe: (why) => `${path} is not mounted: it ${why}`,
   });
-  child.once("exit", (code, signal) => {
-    ended = `it ended with ${signal ?? `exit code ${code}`}`;
-  });
-  if (process !== null) pidFile.note(process);
-  child.unref();
-  const deadlineMs = performance.now() + MOUNTED_WITHIN_MS;
-  while (!(await isServed(folder))) {
-    const why = ended ?? (performance.now() > deadlineMs ? "it is not ready yet" : null);
-    if (why !== null)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `${path} is not mounted: ${why}\n${lastLines(logFile, logFromByte, LOG_LINES)}`,
-        `See ${logFile}`,
-      );
-    await sleep(LOOK_EVERY_MS);
-  }
   await say(session.console, `Mounted ${path} on ${folder}`);
 }
 
 async function mountInForeground(
   { folder }: Wanted,
-  command: Omit<DaemonCommand, "logFile">,
+  command: DaemonCommand,
   state: StateFolder | null,
 ): Promise<number> {
   const exitCode = await runDaemon(command);
@@ -138,15 +128,6 @@ async function mountInForeground(
       "Mount again",
     );
   return hasSuccessor ? EXIT_OK : exitCode;
-}
-
-function makeLogsFolder({ configuration }: Session): void {
-  const { key } = CommonKeys.logsDir;
-  makeFolder(
-    configuration.get(CommonKeys.logsDir),
-    `logs (${key})`,
-    `Set ${key} to a folder that this user may make`,
-  );
 }
 
 function launcherOf(
@@ -241,7 +222,7 @@ function mountCommand(mainScript: string): Command {
         ? newStateFolder(configuration.get(MountKeys.spoolPath), wanted.folder)
         : null;
       const command = commandOf(session, wanted, definitions, mainScript, state);
-      if (recovers || !given.has("foreground")) makeLogsFolder(session);
+      if (recovers || !given.has("foreground")) makeLogsFolder(configuration);
       if (given.has("foreground")) return mountInForeground(wanted, command, state);
       await mountInBackground(session, wanted, command);
       return EXIT_OK;
@@ -268,7 +249,7 @@ function optionsOf(given: ParsedArguments): readonly string[] {
 
 /** @throws RockpoolError DATA_LOSS when the log has lost writes after a position */
 function requireNoLoss(folder: string, logFile: string, fromByte: number): void {
-  const lines = lastLines(logFile, fromByte, Number.POSITIVE_INFINITY).split("\n");
+  const lines = lastLines(logFile, fromByte).split("\n");
   const count = lines.filter((line) => /\bwriteLost\b/.test(line)).length;
   if (count === 0) return;
   throw new RockpoolError(
@@ -315,16 +296,12 @@ const unmountCommand: Command = {
         `End them (fuser -m ${folder} names them), or add --lazy`,
       );
     // The process ends by itself, after the last program has closed its files.
-    const deadlineMs = performance.now() + ENDED_WITHIN_MS;
-    while (server !== null && !isLazy && isRunning(server)) {
-      if (performance.now() > deadlineMs)
-        throw new RockpoolError(
-          "DEADLINE_EXCEEDED",
-          `${folder} is unmounted, and process ${server.pid} still writes to the cluster`,
-          `See ${logFile}`,
-        );
-      await sleep(LOOK_EVERY_MS);
-    }
+    if (server !== null && !isLazy && !(await waitFor(() => !isRunning(server), ENDED_WITHIN_MS)))
+      throw new RockpoolError(
+        "DEADLINE_EXCEEDED",
+        `${folder} is unmounted, and process ${server.pid} still writes to the cluster`,
+        `See ${logFile}`,
+      );
     pidFile.forget(noted);
     if (!isLazy) requireNoLoss(folder, logFile, logFromByte);
     await say(session.console, `Unmounted ${folder}`);

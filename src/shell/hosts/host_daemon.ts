@@ -6,11 +6,9 @@
  * stopped only if id, start time and command line match; processes are never searched by name.
  * @module
  */
-import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -20,16 +18,21 @@ import { S3Keys } from "../../conf/s3_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { WorkerKeys } from "../../conf/worker_keys.ts";
 import { nameWarnings } from "../../launch/visible_name.ts";
-import { lastLines, REFUSAL_AFTER_MS, requireNotKeptOut } from "../../processes/daemon_log.ts";
-import { drainProcess } from "../../processes/drain_watch.ts";
+import { lastLines } from "../../processes/daemon_log.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { prepareStop } from "../../processes/planned_stop.ts";
-import { describeTaken, type NamedPort, takenPorts } from "../../processes/ports.ts";
+import { type NamedPort, requireFree } from "../../processes/ports.ts";
 import { askHealth, type Health } from "../../processes/probe.ts";
-import { isRunning, type ProcessIdentity, signalProcess } from "../../processes/process_table.ts";
-import { spawnDaemon } from "../../processes/spawn_daemon.ts";
+import { isRunning, type ProcessIdentity } from "../../processes/process_table.ts";
+import {
+  awaitReady,
+  type DaemonRun,
+  spawnDaemon,
+  stopProcess,
+} from "../../processes/supervisor.ts";
 import { lockFolderAt } from "../../world/folder_lock.ts";
 import { makeFolder } from "../../world/folders.ts";
+import { sleep } from "../../world/waiting.ts";
 import { type Console, say, sayError } from "../core/console.ts";
 import { credentialsFor } from "../core/credentials.ts";
 import type { Session } from "../core/session.ts";
@@ -50,7 +53,6 @@ const ASK_EVERY_MS = 50;
 const ASK_TIMEOUT_MS = 500;
 /** Time until a daemon is killed; the same as in Alluxio. */
 const STOP_WITHIN_MS = 120_000;
-const LOG_LINES = 8;
 /** A restore takes long, and the master needs its time for that. */
 const LOOK_AT_RESTORE_EVERY_MS = 500;
 /** A leader starts a restore within this time. */
@@ -71,6 +73,12 @@ const WEB = {
  */
 function isDaemonOf(kind: Kind, command: string): boolean {
   return new RegExp(`(^|[/ ])(main\\.m?js|rockpool|alluxio) ${kind}( |$)`).test(command);
+}
+
+export function makeLogsFolder(configuration: Configuration): void {
+  const { key } = CommonKeys.logsDir;
+  const remedy = `Set ${key} to a folder that this user may make`;
+  makeFolder(configuration.get(CommonKeys.logsDir), `logs (${key})`, remedy);
 }
 
 /** A daemon of this host, according to its configuration. */
@@ -107,11 +115,6 @@ export class HostDaemon {
     return join(this.#logs, `${this.kind}.out`);
   }
 
-  #makeLogs(): void {
-    const { key } = CommonKeys.logsDir;
-    makeFolder(this.#logs, `logs (${key})`, `Set ${key} to a folder that this user may make`);
-  }
-
   /**
    * Allows only one start of this daemon at a time. Otherwise one of two processes would fail
    * because of taken ports, but be recorded in the pid file, and count as healthy because the other
@@ -119,7 +122,7 @@ export class HostDaemon {
    * @throws RockpoolError UNAVAILABLE when another start is in progress
    */
   async exclusively(act: () => Promise<void>): Promise<void> {
-    this.#makeLogs();
+    makeLogsFolder(this.#configuration);
     const path = join(this.#logs, `${this.kind}.${hostname()}.starting`);
     const unlock = lockFolderAt(path, {
       subject: `The lock ${path}`,
@@ -157,33 +160,36 @@ export class HostDaemon {
     await say(this.#console, `Starting ${this.kind}`);
     const warnings = this.kind === "proxy" ? [] : nameWarnings(this.kind, this.#configuration);
     for (const text of warnings) await say(this.#console, `Warning: ${text}`);
-    await this.#requireFreePorts();
-    this.#makeLogs();
+    // Otherwise another program on the web port might answer instead.
+    const ports = this.#ports().filter(({ port }) => port !== 0);
+    await requireFree(ports, "End that process, or set another port");
+    makeLogsFolder(this.#configuration);
     const restore = backup === null ? [] : [`${MasterKeys.initFromBackup.key}=${backup}`];
-    const {
-      child,
-      process: found,
-      logFromByte,
-    } = spawnDaemon({
+    const command = {
       mainScript,
       kind: this.kind,
       confDir: this.#confDir,
       definitions: [...this.#session.definitions, ...this.#siteDefinitions, ...restore],
       cwd: this.#console.home,
       env: { ...process.env, ...this.#console.env },
-      logFile: this.logFile,
-    });
-    let ended: string | null = null;
-    child.once("error", (error) => {
-      ended = messageOf(error);
-    });
-    child.once("exit", (code, signal) => {
-      ended = signal === null ? `it ended with exit code ${code}` : `it was ended by ${signal}`;
-    });
-    if (found !== null) this.#pidFile.note(found);
+    };
+    const { child, identity, ...run } = spawnDaemon(command, this.logFile);
+    this.#pidFile.note(child.pid);
     child.unref();
-    await this.#awaitHealth(found, () => ended, logFromByte, backup !== null);
-    if (backup !== null) await this.#awaitRestore(() => ended, logFromByte);
+    await awaitReady(run, {
+      check: async () => {
+        // If the process has ended, another one has answered.
+        if ((await this.health())?.isHealthy) return identity !== null && isRunning(identity);
+        if (backup === null) return false;
+        // A master converts a backup of Alluxio before it opens its ports.
+        await sleep(this.#restorePollMs);
+        return (await this.#tellProgress(lastLines(run.logFile, run.logFromByte))) && "progressing";
+      },
+      timeoutMs: HEALTHY_WITHIN_MS,
+      describe: (why) => `The ${this.kind} process is not in a healthy state: it ${why}`,
+      master: this.kind === "master" && "this master",
+    });
+    if (backup !== null) await this.#awaitRestore(run);
   }
 
   /** Prints how far a restore is. @returns whether it has moved on */
@@ -196,15 +202,15 @@ export class HostDaemon {
     return true;
   }
 
-  #logText(logFromByte: number): string {
-    return readFileSync(this.logFile).subarray(logFromByte).toString("utf8");
+  get #restorePollMs(): number {
+    return this.#toldProgress === "" ? ASK_EVERY_MS : LOOK_AT_RESTORE_EVERY_MS;
   }
 
   /** Prints the progress of a restore from the log, unless this master is a standby. */
-  async #awaitRestore(ended: () => string | null, logFromByte: number): Promise<void> {
+  async #awaitRestore({ logFile, logFromByte, ended }: DaemonRun): Promise<void> {
     const standbyMs = performance.now() + STANDBY_AFTER_MS;
-    for (let isLong = false; ; await sleep(isLong ? LOOK_AT_RESTORE_EVERY_MS : ASK_EVERY_MS)) {
-      const text = this.#logText(logFromByte);
+    for (; ; await sleep(this.#restorePollMs)) {
+      const text = lastLines(logFile, logFromByte);
       const done = /Restored \d+ entries from backup/.exec(text)?.[0];
       if (done !== undefined) {
         for (const [, line] of text.matchAll(/(left behind in Alluxio: .*)/g))
@@ -212,9 +218,9 @@ export class HostDaemon {
         if (text.includes("rootUfsDiffers")) await say(this.#console, `Warning: ${OTHER_ROOT}`);
         return say(this.#console, done);
       }
-      const why = /backup is not restored: .*/.exec(text)?.[0] ?? ended();
+      const why = /backup is not restored: .*/.exec(text)?.[0] ?? (ended() && `master ${ended()}`);
       if (why !== null) throw new RockpoolError("FAILED_PRECONDITION", `The ${why}`);
-      isLong = (await this.#tellProgress(text)) || isLong;
+      await this.#tellProgress(text);
       if (performance.now() < standbyMs) continue;
       const health = await this.health();
       if (health?.isServing === false && health.leader !== null)
@@ -223,17 +229,6 @@ export class HostDaemon {
           `This master is a standby of ${health.leader}, which restores the backup if it was started with it, too: see its log`,
         );
     }
-  }
-
-  /** Otherwise another program on the web port might answer instead. */
-  async #requireFreePorts(): Promise<void> {
-    const taken = await takenPorts(this.#ports().filter(({ port }) => port !== 0));
-    if (taken.length > 0)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        describeTaken(taken),
-        "End that process, or set another port",
-      );
   }
 
   #ports(): NamedPort[] {
@@ -249,36 +244,6 @@ export class HostDaemon {
       { use: "web", port: configuration.get(MasterKeys.webPort) },
       { use: "journal", port: configuration.get(MasterKeys.journalPort) },
     ];
-  }
-
-  async #awaitHealth(
-    started: ProcessIdentity | null,
-    ended: () => string | null,
-    logFromByte: number,
-    isRestoring: boolean,
-  ): Promise<void> {
-    const startedMs = performance.now();
-    let deadlineMs = startedMs + HEALTHY_WITHIN_MS;
-    let everyMs = ASK_EVERY_MS;
-    // If the process has ended, another process answers. Its exit event comes a moment later.
-    const hasEnded = () => ended() !== null || (started !== null && !isRunning(started));
-    while ((await this.health())?.isHealthy !== true || hasEnded()) {
-      const isSlow = performance.now() - startedMs > REFUSAL_AFTER_MS;
-      if (this.kind === "master" && isSlow)
-        requireNotKeptOut(this.logFile, logFromByte, "this master");
-      // A master converts a backup of Alluxio before it opens its ports.
-      if (isRestoring && (await this.#tellProgress(this.#logText(logFromByte)))) {
-        deadlineMs = performance.now() + HEALTHY_WITHIN_MS;
-        everyMs = LOOK_AT_RESTORE_EVERY_MS;
-      }
-      const why = ended() ?? (performance.now() > deadlineMs ? "it is not ready yet" : null);
-      if (why !== null)
-        throw new RockpoolError(
-          "UNAVAILABLE",
-          `The ${this.kind} process is not in a healthy state: ${why}\n${lastLines(this.logFile, logFromByte, LOG_LINES)}`,
-        );
-      await sleep(everyMs);
-    }
   }
 
   get #webPort(): number {
@@ -325,20 +290,19 @@ export class HostDaemon {
       this.#pidFile.forget(noted);
       return 0;
     }
-    const hasEnded = await drainProcess(identity, {
-      logFile: this.logFile,
-      silenceMaxMs: STOP_WITHIN_MS,
-      signal: this.#console.signal,
-      onReport: (text, isFinal) =>
-        sayError(this.#console, `${isFinal ? "Warning: " : ""}worker: ${text}`),
+    const onReport = (text: string, isFinal: boolean) =>
+      sayError(this.#console, `${isFinal ? "Warning: " : ""}worker: ${text}`);
+    const result = await stopProcess(identity, {
+      ...{ timeoutMs: STOP_WITHIN_MS, isSoft, signal: this.#console.signal },
+      drain: { logFile: this.logFile, onReport },
     });
-    if (!hasEnded && isSoft)
+    if (result === "notSignalled") return 0;
+    if (result === "hangs")
       throw new RockpoolError(
         "DEADLINE_EXCEEDED",
         `The ${this.kind} process ${identity.pid} did not end in ${STOP_WITHIN_MS} ms`,
         "Stop it without -s to have it killed",
       );
-    while (isRunning(identity) && signalProcess(identity, "SIGKILL")) await sleep(ASK_EVERY_MS);
     this.#pidFile.forget(noted);
     return 1;
   }

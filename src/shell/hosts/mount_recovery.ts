@@ -6,11 +6,12 @@ import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { HANDOVER_SIGNAL, StateFolder } from "../../fuse/recovery/state_folder.ts";
 import { readStateLog } from "../../fuse/recovery/state_log.ts";
 import { type ProcessIdentity, signalProcess } from "../../processes/process_table.ts";
+import { waitFor } from "../../processes/supervisor.ts";
+import { sleep } from "../../world/waiting.ts";
 
 const POLL_MS = 100;
 /** Commits that are under way may wait for a leader. */
@@ -57,10 +58,9 @@ export async function handOver(
   readStateLog(state.log); // this version must be able to resume
   state.setSuccessor(mainScript);
   signalProcess(server, HANDOVER_SIGNAL);
-  const deadlineMs = performance.now() + HANDOVER_MS;
-  for (; state.isServed && performance.now() < deadlineMs; await sleep(POLL_MS)) {
-    const { pid } = state.running("server") ?? server;
-    if (pid !== server.pid && state.isReady) return pid;
-  }
+  const serving = () => (state.running("server") ?? server).pid;
+  const isReplaced = () => serving() !== server.pid && state.isReady;
+  await waitFor(() => isReplaced() || !state.isServed, HANDOVER_MS);
+  if (isReplaced()) return serving();
   throw new RockpoolError("UNAVAILABLE", "No new process serves the mount", `See ${logFile}`);
 }
