@@ -9,8 +9,7 @@ import type { Variables } from "../conf/environment.ts";
 import { defaultHome, loadConfiguration, localConfDirs, SITE_FILE } from "../conf/load.ts";
 import { dialTls } from "../conf/security_keys.ts";
 import { clientConfDir } from "./cluster_files.ts";
-import { HOST, type LocalNode } from "./plan.ts";
-import type { LocalCluster } from "./processes.ts";
+import { HOST, type LocalCluster, type LocalNode } from "./plan.ts";
 
 type Place = Pick<LocalCluster, "dir" | "definitions">;
 

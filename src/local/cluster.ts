@@ -16,12 +16,12 @@ import { requireOwnPlace, requireUnused } from "./place.ts";
 import {
   type ClusterShape,
   DEFAULT_SHAPE,
+  type LocalCluster,
   type LocalNode,
   type NodeKind,
   planNodes,
 } from "./plan.ts";
 import {
-  type LocalCluster,
   PROBE_TIMEOUT_MS,
   READY_TIMEOUT_MS,
   requireFreePorts,

@@ -4,7 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { clientConfDir } from "./cluster_files.ts";
-import type { LocalCluster } from "./processes.ts";
+import type { LocalCluster } from "./plan.ts";
 
 export type CommandResult = {
   /** Null when a signal has ended it. */

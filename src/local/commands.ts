@@ -29,10 +29,9 @@ import {
 import { clientConfDir, isLocalCluster } from "./cluster_files.ts";
 import { deadMounts, runningGateways, stopGateways } from "./gateways.ts";
 import { requireOwnPlace } from "./place.ts";
-import { type ClusterShape, HOST, type LocalNode } from "./plan.ts";
+import { type ClusterShape, HOST, type LocalCluster, type LocalNode } from "./plan.ts";
 import {
   drainWorkers,
-  type LocalCluster,
   READY_TIMEOUT_MS,
   requireFreePorts,
   runningIdentity,

@@ -9,8 +9,8 @@
 import type { ChildProcess } from "node:child_process";
 import { askHealth, findLeader } from "../processes/probe.ts";
 import { sleep } from "../world/waiting.ts";
-import type { LocalNode } from "./plan.ts";
-import { type LocalCluster, runningIdentity } from "./processes.ts";
+import type { LocalCluster, LocalNode } from "./plan.ts";
+import { runningIdentity } from "./processes.ts";
 
 const ASK_EVERY_MS = 20;
 const ASK_TIMEOUT_MS = 250;

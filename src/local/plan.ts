@@ -182,3 +182,13 @@ export function clientSiteFile(shape: ClusterShape): string {
     sharedProperties(planNodes(shape)),
   );
 }
+
+export type LocalCluster = {
+  /** Absolute path of the cluster's folder. */
+  readonly dir: string;
+  readonly nodes: readonly LocalNode[];
+  /** Entry point of the daemons: dist/main.js. */
+  readonly mainScript: string;
+  /** `key=value` definitions for every daemon. */
+  readonly definitions: readonly string[];
+};

@@ -17,18 +17,8 @@ import {
   removeRunFile,
   writeRunFile,
 } from "./cluster_files.ts";
-import { type LocalNode, portsOf } from "./plan.ts";
+import { type LocalCluster, type LocalNode, portsOf } from "./plan.ts";
 import { endTrialAccess } from "./security.ts";
-
-export type LocalCluster = {
-  /** Absolute path of the cluster's folder. */
-  readonly dir: string;
-  readonly nodes: readonly LocalNode[];
-  /** Entry point of the daemons: dist/main.js. */
-  readonly mainScript: string;
-  /** `key=value` definitions for every daemon. */
-  readonly definitions: readonly string[];
-};
 
 export type Started = {
   readonly child: ChildProcess;

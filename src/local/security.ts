@@ -20,8 +20,7 @@ import { makePrivate } from "../world/folders.ts";
 import { replaceFile } from "../world/replace_file.ts";
 import { clientConfiguration } from "./client_configuration.ts";
 import { clientConfDir, nodeConfDir, nodeDir } from "./cluster_files.ts";
-import { type LocalNode, TRIAL_USER } from "./plan.ts";
-import type { LocalCluster } from "./processes.ts";
+import { type LocalCluster, type LocalNode, TRIAL_USER } from "./plan.ts";
 
 /** Removes and appends properties. Comments and the mode of the file stay. */
 function editSiteFile(

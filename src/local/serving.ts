@@ -26,7 +26,7 @@ import { clientConfiguration, webUrls } from "./client_configuration.ts";
 import { runClusterCommand } from "./cluster_command.ts";
 import { clientConfDir } from "./cluster_files.ts";
 import { runningGateways } from "./gateways.ts";
-import type { LocalCluster } from "./processes.ts";
+import type { LocalCluster } from "./plan.ts";
 import {
   directoryNameOf,
   type MountRow,

@@ -33,13 +33,14 @@ import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { openCluster } from "../../src/local/cluster.ts";
 import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
 import { freePortOffset } from "../../src/local/free_ports.ts";
-import { type LocalNode, type NodeKind, nodeSiteFile, planNodes } from "../../src/local/plan.ts";
 import {
+  type LocalNode,
+  type NodeKind,
+  nodeSiteFile,
   type LocalCluster as Processes,
-  runningIdentity,
-  startNode,
-  stopNodes,
-} from "../../src/local/processes.ts";
+  planNodes,
+} from "../../src/local/plan.ts";
+import { runningIdentity, startNode, stopNodes } from "../../src/local/processes.ts";
 import { askHealth, findLeader } from "../../src/processes/probe.ts";
 import {
   isRunning,

@@ -16,12 +16,8 @@ import { prepareMaster } from "../../src/local/add_master.ts";
 import { existingCluster, type LocalParts, waitUntilServing } from "../../src/local/cluster.ts";
 import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
 import { freePortOffset } from "../../src/local/free_ports.ts";
-import type { LocalNode, NodeKind } from "../../src/local/plan.ts";
-import {
-  type LocalCluster as Processes,
-  runningIdentity,
-  stopNodes,
-} from "../../src/local/processes.ts";
+import type { LocalNode, NodeKind, LocalCluster as Processes } from "../../src/local/plan.ts";
+import { runningIdentity, stopNodes } from "../../src/local/processes.ts";
 import { askHealth, findLeader } from "../../src/processes/probe.ts";
 import { signalProcess } from "../../src/processes/process_table.ts";
 import { CLI, type CommandResult, runAsProcess, runCommand } from "./commands.ts";
