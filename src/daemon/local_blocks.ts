@@ -40,6 +40,9 @@ export const READ_PAGES: Task<[into: Payload, descriptor: number, start: number]
 };
 
 export class LocalBlocks implements LocalBlockPort {
+  /** The pieces that all readers have asked for. */
+  #pieceCount = 0;
+
   async *read(path: string, range: LocalRange): AsyncGenerator<Uint8Array, void, undefined> {
     const { blockId, startBytes, lengthBytes, reusesMemory, isInMemory = false } = range;
     const side = await readFile(join(dirname(path), "checksums", basename(path)));
@@ -48,15 +51,14 @@ export class LocalBlocks implements LocalBlockPort {
     if (checksums.blockId !== blockId || checksums.lengthBytes < endBytes)
       throw new RockpoolError("DATA_LOSS", `The checksums beside ${path} are of another block`);
     const block = { file: await open(path, "r"), checksums };
-    const { pool, threads } = dataPlane();
-    /** Pieces are read ahead only where another thread does that. */
-    const depth = threads.length > 0 ? Math.min(threads.length, DEPTH_MAX) + 1 : isInMemory ? 1 : 2;
+    const earlierCount = this.#pieceCount;
     const reads: Promise<Payload>[] = [];
     try {
-      for (let at = startBytes; at < endBytes || reads.length > 0; ) {
-        while (at < endBytes && reads.length < (pool.hasSpare(CHUNK_BYTES) ? depth : 1)) {
+      for (let at = startBytes, ownCount = 1; at < endBytes || reads.length > 0; ownCount++) {
+        const depth = depthOf(ownCount / (++this.#pieceCount - earlierCount), isInMemory);
+        while (at < endBytes && reads.length < depth) {
           // A long chunk would leave the CPU's cache before it is verified and passed on.
-          const pieceBytes = Math.min(pool.chunkBytes, CHUNK_BYTES);
+          const pieceBytes = Math.min(dataPlane().pool.chunkBytes, CHUNK_BYTES);
           const end = Math.min(endBytes, at - (at % PAGE_BYTES) + pieceBytes);
           const read = readPiece(block, at, end, isInMemory);
           read.catch(() => undefined); // thrown where it is awaited
@@ -71,6 +73,18 @@ export class LocalBlocks implements LocalBlockPort {
       await block.file.close();
     }
   }
+}
+
+/**
+ * How many pieces of a block are read at a time. Readers divide the data threads between them:
+ * further pieces would only wait, and leave the CPU's cache meanwhile.
+ * @param share of this reader in all pieces since its start
+ */
+function depthOf(share: number, isInMemory: boolean): number {
+  const { pool, threads } = dataPlane();
+  if (!pool.hasSpare(CHUNK_BYTES)) return 1;
+  if (threads.length === 0) return isInMemory ? 1 : 2;
+  return 1 + Math.min(Math.max(1, Math.floor(share * threads.length)), DEPTH_MAX);
 }
 
 async function readPiece(block: OpenBlock, at: number, end: number, isInMemory: boolean) {

@@ -68,6 +68,7 @@ export class Link {
   readonly #port: Port;
   readonly #pool: BufferPool;
   #calls: Call[] = [];
+  #isFlushDue = false;
   /** The main thread counts up, and the data thread down. */
   #lastId = 0;
   readonly #side: "main" | "thread";
@@ -77,7 +78,11 @@ export class Link {
     this.#pool = pool;
     this.#side = side;
     port.on("message", (calls) => {
+      // A data thread answers at once: its tasks are synchronous, so no further answer follows.
+      const answersNow = side === "thread" && !this.#isFlushDue;
+      this.#isFlushDue ||= answersNow;
       for (const call of calls) this.#receive(call);
+      if (answersNow) this.#flush();
     });
   }
 
@@ -98,13 +103,16 @@ export class Link {
 
   send(call: Call): void {
     for (let at = 2; at < call.length; at++) call[at] = this.#encode(call[at]);
-    if (this.#calls.push(call) === 1) setImmediate(this.#flush);
+    this.#calls.push(call);
+    if (!this.#isFlushDue) setImmediate(this.#flush);
+    this.#isFlushDue = true;
   }
 
   readonly #flush = (): void => {
     const calls = this.#calls;
     this.#calls = [];
-    this.#port.postMessage(calls);
+    this.#isFlushDue = false;
+    if (calls.length > 0) this.#port.postMessage(calls);
   };
 
   #receive([id, method, ...encoded]: Call): void {
