@@ -9,9 +9,11 @@
  * the version after they arrived.
  * @module
  */
+
 import { open, rm } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { onAbort } from "../world/waiting.ts";
 import { pauseAfter } from "./attempts.ts";
 import type { UfsReader } from "./under_file_system.ts";
 
@@ -84,13 +86,8 @@ export class SequentialReader implements UfsReader {
     const count = isInPlace ? await readInPlace(into, positionBytes, signal) : 0;
     if (count > 0) this.#endedBytes = positionBytes + count;
     if (count === into.length) return count;
-    const drop = () => this.#drop();
-    signal?.addEventListener("abort", drop);
-    try {
-      return count + (await this.#read(into.subarray(count), positionBytes + count, signal));
-    } finally {
-      signal?.removeEventListener("abort", drop);
-    }
+    using _ = onAbort(signal, () => this.#drop());
+    return count + (await this.#read(into.subarray(count), positionBytes + count, signal));
   }
 
   async #read(into: Uint8Array, positionBytes: number, signal?: AbortSignal): Promise<number> {

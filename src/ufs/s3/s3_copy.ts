@@ -12,6 +12,7 @@
 import { createHash } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { RockpoolError } from "../../common/errors.ts";
+import { mapLimited } from "../../world/concurrency.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsPrefix } from "../under_file_system.ts";
 import { compareVersion } from "../version.ts";
@@ -204,25 +205,17 @@ export class S3Copier {
       return [await this.#bucket.uploadPart(to, part, cut.signal)];
     }
     const least = Math.ceil(lengthBytes / PARTS_MAX);
-    const rest = [
-      ...rangesOf(lengthBytes, Math.max(least, Math.min(READ_PART_BYTES, this.#partBytes))),
-    ];
-    const parts: S3Part[] = [];
-    const sendNext = async () => {
-      for (let next = rest.shift(); next !== undefined; next = rest.shift())
-        try {
-          const bytes = await readRange(this.#bucket, from, next, etag);
-          const part = { uploadId, number: next.number, bytes };
-          parts.push(await this.#bucket.uploadPart(to, part, cut.signal));
-        } catch (error) {
-          rest.length = 0;
-          cut.abort();
-          throw error;
-        }
-    };
-    const done = await Promise.allSettled(Array.from({ length: READ_AT_ONCE }, sendNext));
-    for (const one of done) if (one.status === "rejected") throw one.reason;
-    return parts.toSorted((left, right) => left.number - right.number);
+    const partBytes = Math.max(least, Math.min(READ_PART_BYTES, this.#partBytes));
+    return mapLimited(rangesOf(lengthBytes, partBytes), READ_AT_ONCE, async (range) => {
+      try {
+        const bytes = await readRange(this.#bucket, from, range, etag);
+        const part = { uploadId, number: range.number, bytes };
+        return await this.#bucket.uploadPart(to, part, cut.signal);
+      } catch (error) {
+        cut.abort();
+        throw error;
+      }
+    });
   }
 }
 

@@ -3,8 +3,10 @@
  * seconds, so these retries are bounded by time instead of by a number of attempts.
  * @module
  */
+
 import type { S3Client } from "@aws-sdk/client-s3";
-import { pauseAfter } from "../attempts.ts";
+import { retry } from "../../world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import { isThrottling } from "./s3_errors.ts";
 
 /** Well below the 30 s after which Alluxio's clients give up a write that makes no progress. */
@@ -13,19 +15,14 @@ const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 1000;
 
 /** A throttled request was not carried out, so any request may be repeated. */
-export async function despiteThrottling<T>(
-  send: () => Promise<T>,
-  onThrottled?: () => void,
-): Promise<T> {
+export function despiteThrottling<T>(send: () => Promise<T>, onThrottled?: () => void): Promise<T> {
   const deadlineMs = performance.now() + THROTTLED_MAX_MS;
-  for (let attempt = 1; ; attempt++)
-    try {
-      return await send();
-    } catch (error) {
-      if (!isThrottling(error) || performance.now() > deadlineMs) throw error;
-      onThrottled?.();
-      await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
-    }
+  const retryIf = (error: unknown) => {
+    const isRetried = isThrottling(error) && performance.now() <= deadlineMs;
+    if (isRetried) onThrottled?.();
+    return isRetried;
+  };
+  return retry({ ...storeRetries(Infinity, PAUSE_MIN_MS, PAUSE_MAX_MS), retryIf }, () => send());
 }
 
 /** Reads of objects are left out: their callers react by lowering their concurrency. */

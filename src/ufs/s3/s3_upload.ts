@@ -8,12 +8,12 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { setTimeout as delay } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
 import type { StagedUpload } from "../../common/staging.ts";
 import { Payload } from "../../data_plane/payload.ts";
+import { settlesWithin } from "../../world/waiting.ts";
 import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,
@@ -53,7 +53,7 @@ export function partBytesAt(partCount: number): number {
 /** Parts of one file that are sent at once. Leaves connections and memory for other files. */
 const IN_FLIGHT_MAX = 12;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
-const ABORT_PATIENCE_MS = 2000;
+const ABORT_GRACE_MS = 2000;
 
 export type Finish = UfsConfirming &
   Pick<UfsStaging, "encryption"> & {
@@ -306,14 +306,8 @@ export class S3Writer implements UfsWriter {
     this.#body.release();
     if (this.#upload === null) return;
     const { key, uploadId, done } = this.#upload;
-    const ended = new AbortController();
-    const patience = delay(ABORT_PATIENCE_MS, undefined, { signal: ended.signal }).then(
-      () => this.#cut.abort(),
-      () => undefined, // all parts ended in time
-    );
+    if (!(await settlesWithin(Promise.all(done), ABORT_GRACE_MS))) this.#cut.abort();
     await Promise.all(done);
-    ended.abort();
-    await patience;
     await this.#bucket.abandon(key, uploadId);
   }
 }
