@@ -3,11 +3,13 @@
  * of them, and for loads. It requests only pages that are neither cached nor already on their way.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
 import { CHUNK_BYTES, PAGE_BYTES, SMALL_FILE_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import { NO_SPARE_SPACE } from "../store/eviction/extras_first.ts";
@@ -344,13 +346,9 @@ export class Fetcher {
     return false;
   }
 
-  #commit({ blockId, blockBytes, isLoad }: Pages): Promise<void> {
+  async #commit({ blockId, blockBytes, isLoad }: Pages): Promise<void> {
     const committed = this.#deps.commit(blockId, blockBytes);
-    if (isLoad) return committed;
-    return new Promise((resolve, reject) => {
-      const timer = this.#deps.timers.after(COMMIT_WAIT_MS, resolve);
-      committed.then(resolve, reject).finally(() => timer.cancel());
-    });
+    await (isLoad ? committed : orTimeout(committed, COMMIT_WAIT_MS, this.#deps));
   }
 
   async #cache(pages: Pages, { fingerprint }: ColdBlock, purpose: Purpose): Promise<void> {

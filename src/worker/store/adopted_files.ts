@@ -10,9 +10,11 @@
  * disk may be full.
  * @module
  */
+
 import { join } from "node:path";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import { forEachLimited } from "../../world/concurrency.ts";
 import { blockIdNamed } from "./block_names.ts";
 import type { Disk } from "./disk.ts";
 
@@ -46,11 +48,9 @@ export class AdoptedFiles {
   async begin(ids: readonly BlockId[]): Promise<void> {
     if (ids.length === 0) return;
     await this.#disk.makeDirectory(this.#folder, 0o700);
-    const queue = ids.values();
-    const mark = async () => {
-      for (const id of queue) await (await this.#disk.open(this.#markOf(id), "create")).close();
-    };
-    await Promise.all(Array.from({ length: PARALLEL }, mark));
+    await forEachLimited(ids, PARALLEL, async (id) =>
+      (await this.#disk.open(this.#markOf(id), "create")).close(),
+    );
     await this.#disk.syncDirectory(this.#folder);
     await this.#disk.syncDirectory(join(this.#folder, ".."));
   }

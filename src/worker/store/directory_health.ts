@@ -9,8 +9,10 @@
  *     failed at the start           with a restart, since its blocks may be another cluster's
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import { formatSize } from "../../common/units.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { Timer, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { BlockStoreDeps } from "./block_store_options.ts";
@@ -47,7 +49,7 @@ export class DirectoryHealth {
   /** Their folders were missing at the last check. Whoever removes them may still be at work. */
   readonly #emptied = new Set<number>();
   #timer: Timer | null = null;
-  #checking: Promise<void> | null = null;
+  readonly #checking = new SingleFlight();
   #isClosed = false;
 
   constructor(parts: Parts) {
@@ -76,9 +78,7 @@ export class DirectoryHealth {
     if (this.#isClosed) return;
     this.#timer = this.#parts.timers.after(CHECK_EVERY_MS, () => {
       this.checkStalls();
-      this.#checking ??= this.check().finally(() => {
-        this.#checking = null;
-      });
+      void this.#checking.run(() => this.check());
       this.start();
     });
   }

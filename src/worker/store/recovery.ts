@@ -10,8 +10,10 @@
  * under store. Nothing is saved at a stop, so a start after kill -9 is the same as any other.
  * @module
  */
+
 import type { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, isPartialId } from "../../common/ids.ts";
+import { forEachLimited, takeUntil } from "../../world/concurrency.ts";
 import type { Timers } from "../../world/ports.ts";
 import { Latch, Pauses } from "../../world/waiting.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
@@ -164,12 +166,8 @@ export class Recovery {
   }
 
   async #each(ids: Iterable<BlockId>, work: (id: BlockId) => Promise<unknown>): Promise<void> {
-    const queue = ids[Symbol.iterator]();
-    const drain = async () => {
-      for (let next = queue.next(); next.done !== true && !this.#isClosed; next = queue.next())
-        await work(next.value);
-    };
-    await Promise.all(Array.from({ length: INSPECTED_AT_ONCE }, drain));
+    const open = takeUntil(ids, () => this.#isClosed);
+    await forEachLimited(open, INSPECTED_AT_ONCE, work);
   }
 
   /** Goes on without a directory that fails, if another one is left. The next start retries it. */

@@ -7,7 +7,9 @@
  * blocks could be evicted.
  * @module
  */
+
 import { isRockpoolError } from "../../common/errors.ts";
+import { retry } from "../../world/waiting.ts";
 
 /**
  * Mostly the second try succeeds. The limit keeps a program that fills the disk again at once from
@@ -20,16 +22,10 @@ const TRIES_MAX = 5;
  * @param makeRoom resolves to false when no room can be made
  * @throws what `work` throws: RockpoolError RESOURCE_EXHAUSTED when the disk stays full
  */
-export async function untilItFits<T>(
+export function untilItFits<T>(
   work: () => Promise<T>,
   makeRoom: () => Promise<boolean>,
 ): Promise<T> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await work();
-    } catch (error) {
-      const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED");
-      if (!isFull || tries === TRIES_MAX || !(await makeRoom())) throw error;
-    }
-  }
+  const retryIf = (error: unknown) => isRockpoolError(error, "RESOURCE_EXHAUSTED") && makeRoom();
+  return retry({ attemptsMax: TRIES_MAX, retryIf }, () => work());
 }

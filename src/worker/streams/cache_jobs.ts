@@ -7,9 +7,11 @@
  * may hang. When the queue is full, new requests are refused: no reader should wait for caching.
  * @module
  */
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { setMaxListeners } from "node:events";
+import { ignoring, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import { Semaphores } from "../../world/concurrency.ts";
 import type { BlockAddress, DataEvent } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
@@ -26,7 +28,7 @@ import type { BlockStore } from "../store/block_store.ts";
 const RUNNING_MAX = 8;
 const QUEUED_MAX = 512;
 
-export type CacheWish = {
+export type CacheTask = {
   readonly blockId: BlockId;
   readonly lengthBytes: number;
   /** Another worker that has the block; null if none is known. */
@@ -38,9 +40,7 @@ export type CacheWish = {
   readonly findsHolders?: boolean;
 };
 
-/** The jobs of a mount. */
-type Line = { runningCount: number; readonly queue: Job[] };
-type Job = { readonly wish: CacheWish; readonly done: Promise<void>; readonly start: () => void };
+type Job = { readonly task: CacheTask; readonly done: Promise<void> };
 
 /**
  * Whether the options name the block's file in the under store. A file that is not persisted yet
@@ -50,10 +50,6 @@ export function isInUfs(
   options: OpenUfsBlockOptions | null | undefined,
 ): options is OpenUfsBlockOptions {
   return options?.ufsPath !== undefined && options.ufsPath !== "" && !options.blockInUfsTier;
-}
-
-function stopping(blockId: BlockId): RockpoolError {
-  return new RockpoolError("CANCELLED", `Block ${blockId} is not cached: the worker stops`);
 }
 
 type Deps = {
@@ -69,11 +65,12 @@ type Deps = {
 export class CacheJobs {
   readonly #deps: Deps;
   readonly #jobs = new Map<BlockId, Job>();
-  readonly #lines = new Map<bigint | null, Line>();
-  #isStopped = false;
+  readonly #slots = new Semaphores<bigint | null>(RUNNING_MAX);
+  readonly #stopped = new AbortController();
 
   constructor(deps: Deps) {
     this.#deps = deps;
+    setMaxListeners(0, this.#stopped.signal);
   }
 
   /**
@@ -81,9 +78,9 @@ export class CacheJobs {
    * @throws RockpoolError RESOURCE_EXHAUSTED when too many blocks wait; else the error that made
    * fetching fail
    */
-  cache(wish: CacheWish): Promise<void> {
-    const { blockId, lengthBytes } = wish;
-    if (!wish.isPassive) this.#deps.store.setExtra(blockId, false);
+  cache(task: CacheTask): Promise<void> {
+    const { blockId, lengthBytes } = task;
+    if (!task.isPassive) this.#deps.store.setExtra(blockId, false);
     if (this.#deps.store.has(blockId)) return Promise.resolve();
     // No file has an empty block. If one were stored, readers would take it for the whole block.
     if (lengthBytes <= 0)
@@ -95,80 +92,50 @@ export class CacheJobs {
       );
     const known = this.#jobs.get(blockId);
     // A passive job makes only an extra replica, and does not go to the under store.
-    if (known?.wish.isPassive && !wish.isPassive)
-      return Promise.allSettled([known.done]).then(() => this.cache(wish));
+    if (known?.task.isPassive && !task.isPassive)
+      return Promise.allSettled([known.done]).then(() => this.cache(task));
     if (known !== undefined) return known.done;
-    const mountId = wish.ufs?.mountId ?? null;
-    const line = this.#lines.get(mountId) ?? { runningCount: 0, queue: [] };
-    if (this.#isStopped || line.queue.length >= QUEUED_MAX)
+    const slots = this.#slots.of(task.ufs?.mountId ?? null);
+    const { signal } = this.#stopped;
+    if (signal.aborted || slots.waitingCount >= QUEUED_MAX)
       return Promise.reject(
         new RockpoolError(
           "RESOURCE_EXHAUSTED",
-          `Block ${blockId} is not cached: ${line.queue.length} blocks wait already`,
+          `Block ${blockId} is not cached: ${slots.waitingCount} blocks wait already`,
           "Ask again later",
         ),
       );
-    let start = () => {};
-    const turn = new Promise<void>((resolve) => {
-      start = resolve;
-    });
-    const done = turn
-      .then(() => this.#run(wish))
-      .finally(() => {
-        line.runningCount--;
-        this.#startNext(line);
-        if (line.runningCount === 0) this.#lines.delete(mountId);
-      });
-    const job: Job = { wish, start, done };
-    this.#jobs.set(blockId, job);
-    this.#lines.set(mountId, line);
-    line.queue.push(job);
-    this.#startNext(line);
-    return job.done;
+    const done = slots.run(() => this.#run(task), signal).finally(() => this.#jobs.delete(blockId));
+    this.#jobs.set(blockId, { task, done });
+    return done;
   }
 
   /**
    * Passive caching after a read, without waiting: copies from another worker, and from the under
    * store only with `fillsBlocks`. A failure is reported as an event.
    */
-  cacheSoon(wish: CacheWish): void {
-    if (wish.source === null && !this.#deps.fillsBlocks) return;
-    this.cache({ ...wish, isPassive: true }).catch((error: unknown) => {
+  cacheSoon(task: CacheTask): void {
+    if (task.source === null && !this.#deps.fillsBlocks) return;
+    this.cache({ ...task, isPassive: true }).catch((error: unknown) => {
       const reason = messageOf(error);
-      this.#deps.onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
+      this.#deps.onEvent({ kind: "blockNotCached", blockId: task.blockId, reason });
     });
   }
 
   /** Fails the waiting jobs, and resolves when the running ones have ended. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    for (const line of this.#lines.values()) this.#startNext(line, Number.POSITIVE_INFINITY);
+    this.#stopped.abort("the worker stops");
     await Promise.allSettled([...this.#jobs.values()].map(({ done }) => done));
   }
 
-  #startNext(line: Line, runningMax = RUNNING_MAX): void {
-    while (line.runningCount < runningMax) {
-      const job = line.queue.shift();
-      if (job === undefined) return;
-      line.runningCount++;
-      job.start();
-    }
+  async #run(task: CacheTask): Promise<void> {
+    if (this.#deps.store.has(task.blockId)) return;
+    // A reader or a writer may be adding the block already.
+    await this.#fetch(task).catch(ignoring("ALREADY_EXISTS"));
   }
 
-  async #run(wish: CacheWish): Promise<void> {
-    try {
-      if (this.#isStopped) throw stopping(wish.blockId);
-      if (!this.#deps.store.has(wish.blockId)) await this.#fetch(wish);
-    } catch (error) {
-      // A reader or a writer is already adding the block.
-      if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-    } finally {
-      this.#jobs.delete(wish.blockId);
-    }
-  }
-
-  async #fetch(wish: CacheWish): Promise<void> {
-    const { source, ufs, blockId, lengthBytes, isPassive = false, findsHolders = false } = wish;
+  async #fetch(task: CacheTask): Promise<void> {
+    const { source, ufs, blockId, lengthBytes, isPassive = false, findsHolders = false } = task;
     const { fetcher, fillsBlocks } = this.#deps;
     if (isInUfs(ufs)) {
       const block = coldBlockOf(blockId, { ...ufs, blockSize: lengthBytes, noCache: false }, 0);
@@ -176,14 +143,14 @@ export class CacheJobs {
       const purpose = isPassive && source !== null ? "passive" : "load";
       return fetcher.load({ ...block, ...sources, findsHolders }, purpose);
     }
-    if (source !== null) return this.#replicate(source, wish);
+    if (source !== null) return this.#replicate(source, task);
     throw new RockpoolError("NOT_FOUND", `No source to cache block ${blockId} from`);
   }
 
   /** A block that no under store has is written like a client's: it may become the only replica. */
   async #replicate(
     source: BlockAddress,
-    { blockId, lengthBytes, isPassive = false }: CacheWish,
+    { blockId, lengthBytes, isPassive = false }: CacheTask,
   ): Promise<void> {
     const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
     const writer = await this.#deps.store.createWriter(blockId, options);

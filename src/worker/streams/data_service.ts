@@ -22,7 +22,7 @@ import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { ReadDeps } from "./block_source.ts";
-import type { CacheWish } from "./cache_jobs.ts";
+import type { CacheTask } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
 import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
@@ -37,7 +37,7 @@ export type DataServiceDeps = ReadDeps &
     readonly persister: Persister;
   };
 
-function wishOf(request: CacheRequest | AsyncCacheRequest, deps: DataServiceDeps): CacheWish {
+function taskOf(request: CacheRequest | AsyncCacheRequest, deps: DataServiceDeps): CacheTask {
   const { sourceHost, sourcePort, openUfsBlockOptions: ufs } = request;
   const named =
     sourceHost === undefined || sourceHost === "" || sourcePort === undefined
@@ -96,9 +96,9 @@ async function load(request: LoadRequest, deps: DataServiceDeps) {
 export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
   const { methods, name } = BlockWorker;
   const { store, jobs, access } = deps;
-  const allowed = async (wish: CacheWish, context: CallContext) => ({
-    ...wish,
-    ufs: await access.read(context, wish.blockId, wish.ufs),
+  const allowed = async (task: CacheTask, context: CallContext) => ({
+    ...task,
+    ufs: await access.read(context, task.blockId, task.ufs),
   });
   return {
     name,
@@ -109,14 +109,14 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
       bidi(methods.OpenLocalBlock, openLocalBlockHandler(deps)),
       bidi(methods.CreateLocalBlock, createLocalBlockHandler(deps)),
       unary(methods.Cache, async (request, context) => {
-        const wish = await allowed(wishOf(request, deps), context);
-        if (request.async !== true) await jobs.cache(wish);
-        else jobs.cacheSoon(wish);
+        const task = await allowed(taskOf(request, deps), context);
+        if (request.async !== true) await jobs.cache(task);
+        else jobs.cacheSoon(task);
         return {};
       }),
       unary(methods.AsyncCache, async (request, context) => {
-        const wish = await allowed(wishOf(request, deps), context);
-        jobs.cacheSoon(wish);
+        const task = await allowed(taskOf(request, deps), context);
+        jobs.cacheSoon(task);
         return {};
       }),
       unary(methods.Load, async (request, context) => {

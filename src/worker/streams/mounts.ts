@@ -13,7 +13,9 @@ import { ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
+import { SingleFlight } from "../../world/concurrency.ts";
 import type { World } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
 import type { LeaderPort, MountFacts } from "../api/worker_api.ts";
 
 const FACTS_TTL_MS = 1000;
@@ -60,7 +62,7 @@ export class Mounts {
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;
   readonly #mounts = new BoundedMap<bigint, Mount>(MOUNTS_MAX);
-  readonly #asking = new Map<bigint, Promise<Mount>>();
+  readonly #asking = new SingleFlight<Mount, bigint>();
 
   constructor(leader: LeaderPort, registry: MountedUfs, world: MountsWorld) {
     this.#leader = leader;
@@ -119,33 +121,24 @@ export class Mounts {
     const known = this.#mounts.get(mountId);
     const { clock, timers } = this.#world;
     if (known !== undefined && clock.monotonicMs() - known.askedMs < FACTS_TTL_MS) return known;
-    const asked = this.#asking.get(mountId) ?? this.#ask(mountId);
+    const asked = this.#asking.run(() => this.#ask(mountId), mountId);
     if (known === undefined) return asked;
-    return new Promise((resolve, reject) => {
-      const goOn = () => {
-        if (this.#mounts.get(mountId) === known) this.#keep(mountId, known);
-        resolve(known);
-      };
-      const timer = timers.after(LEADER_WAIT_MS, goOn);
-      const failed = (error: unknown) =>
-        isRockpoolError(error, "NOT_FOUND") ? reject(error) : goOn();
-      asked.then(resolve, failed).finally(() => timer.cancel());
-    });
+    const keepKnown = () => {
+      if (this.#mounts.get(mountId) === known) this.#keep(mountId, known);
+      return known;
+    };
+    return orTimeout(asked, LEADER_WAIT_MS, { timers }).then(
+      (mount) => mount ?? keepKnown(),
+      (error) => (isRockpoolError(error, "NOT_FOUND") ? Promise.reject(error) : keepKnown()),
+    );
   }
 
-  #ask(mountId: bigint): Promise<Mount> {
-    const asked = this.#leader
-      .mountOf(mountId)
-      .then(async (facts) => {
-        const properties = mountId === ROOT_MOUNT_ID ? null : facts.properties;
-        const store = this.#registry(facts.ufsUri, properties);
-        // Otherwise a worker that has never used the store would write into the bare folder.
-        await store.capabilities.root?.expectDisk(facts.disk ?? null);
-        return this.#keep(mountId, { facts, ufs: store });
-      })
-      .finally(() => this.#asking.delete(mountId));
-    this.#asking.set(mountId, asked);
-    return asked;
+  async #ask(mountId: bigint): Promise<Mount> {
+    const facts = await this.#leader.mountOf(mountId);
+    const ufs = this.#registry(facts.ufsUri, mountId === ROOT_MOUNT_ID ? null : facts.properties);
+    // Otherwise a worker that has never used the store would write into the bare folder.
+    await ufs.capabilities.root?.expectDisk(facts.disk ?? null);
+    return this.#keep(mountId, { facts, ufs });
   }
 
   #keep(mountId: bigint, { facts, ufs }: Pick<Mount, "facts" | "ufs">): Mount {

@@ -8,6 +8,7 @@
  * every writer waits for masters that are away.
  * @module
  */
+
 import { ignoring, isRockpoolError } from "../../../common/errors.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
@@ -15,6 +16,7 @@ import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../common/rev
 import type { FileInfo } from "../../../proto/gen/file_system_master.ts";
 import { FileSystemMasterWorkerService } from "../../../proto/gen/file_system_master.ts";
 import { UserRights } from "../../../proto/gen/rockpool_internal.ts";
+import { forEachLimited, SingleFlight } from "../../../world/concurrency.ts";
 import type { Clock, Timers } from "../../../world/ports.ts";
 import { withTimeLimit } from "../../../world/waiting.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";
@@ -61,8 +63,7 @@ export class FileStates implements FileStatePort {
   readonly #calls: LeaderCalls;
   readonly #clock: Clock;
   readonly #timers: Timers;
-  /** Questions under way; callers that ask about the same file share one. */
-  readonly #asking = new Map<InodeId, Promise<Answer>>();
+  readonly #asking = new SingleFlight<Answer, InodeId>();
   /** Remembered answers, and until when they count; the oldest first. */
   readonly #needed = new Map<InodeId, { readonly answer: Answer; readonly untilMs: number }>();
   #silentUntilMs = -Infinity;
@@ -88,11 +89,9 @@ export class FileStates implements FileStatePort {
   async ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]> {
     const fileIds = blockIds.map(fileIdOfBlock);
     const answers = new Map<InodeId, Answer>();
-    const queue = new Set(fileIds).values();
-    const work = async () => {
-      for (const fileId of queue) answers.set(fileId, await this.#stateOf(fileId));
-    };
-    await Promise.all(Array.from({ length: PARALLEL }, work));
+    await forEachLimited(new Set(fileIds), PARALLEL, async (fileId) =>
+      answers.set(fileId, await this.#stateOf(fileId)),
+    );
     return blockIds.map((id) => {
       const { state, storedRevision } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
       if (isBlockStored(id, storedRevision)) return "safe";
@@ -118,11 +117,7 @@ export class FileStates implements FileStatePort {
     const remembered = this.#needed.get(fileId);
     if (remembered !== undefined && nowMs < remembered.untilMs) return remembered.answer;
     if (nowMs < this.#silentUntilMs) return UNKNOWN;
-    const known = this.#asking.get(fileId);
-    if (known !== undefined) return known;
-    const asking = this.#find(fileId).finally(() => this.#asking.delete(fileId));
-    this.#asking.set(fileId, asking);
-    return asking;
+    return this.#asking.run(() => this.#find(fileId), fileId);
   }
 
   async #find(fileId: InodeId): Promise<Answer> {

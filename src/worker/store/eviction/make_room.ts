@@ -10,9 +10,11 @@
  * (waiting_writers.ts).
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
 import type { Clock, Timers } from "../../../world/ports.ts";
+import { sleep } from "../../../world/waiting.ts";
 import type { BlockEntry, Placement, Questions } from "../block_entry.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 import { AwaitedFiles } from "./awaited_files.ts";
@@ -342,18 +344,9 @@ export class RoomMaker {
   }
 
   async #pause({ blockId, waitSignal }: RoomWish): Promise<void> {
-    const isAborted = () => waitSignal?.aborted === true;
-    if (!isAborted())
-      await new Promise<void>((resolve) => {
-        const settle = () => {
-          timer.cancel();
-          waitSignal?.removeEventListener("abort", settle);
-          resolve();
-        };
-        const timer = this.#timers.after(LOOK_INTERVAL_MS, settle);
-        waitSignal?.addEventListener("abort", settle);
-      });
-    if (isAborted()) throw new RockpoolError("CANCELLED", `Writing block ${blockId} was given up`);
+    await sleep(LOOK_INTERVAL_MS, { timers: this.#timers, signal: waitSignal }).catch(() => {
+      throw new RockpoolError("CANCELLED", `Writing block ${blockId} was given up`);
+    });
   }
 }
 

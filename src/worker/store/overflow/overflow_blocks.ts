@@ -6,11 +6,13 @@
  * reports them in the tier UFS. So masters and readers treat them as any other block.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { DecodeError } from "../../../common/bytes.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError, withStatus } from "../../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../../common/ids.ts";
 import type { Timer } from "../../../world/ports.ts";
+import { retry } from "../../../world/waiting.ts";
 import type { BlockChange, HiddenFileReader, OverflowStores } from "../../api/worker_api.ts";
 import { BlockReader } from "../block_reader.ts";
 import type { BlockStoreDeps } from "../block_store_options.ts";
@@ -136,14 +138,10 @@ export class OverflowBlocks {
     return new OverflowWriter({ ...this.#deps, blockId, file, publish, discard });
   }
 
-  async #writeNote(key: string, note: OverflowNote): Promise<void> {
-    for (let tries = 1; ; tries++)
-      try {
-        return await this.#notes.write(key, note);
-      } catch (error) {
-        if (!isRockpoolError(error, "RESOURCE_EXHAUSTED") || tries === NOTE_TRIES) throw error;
-        await new Promise<void>((resolve) => this.#deps.timers.after(NOTE_PAUSE_MS, resolve));
-      }
+  #writeNote(key: string, note: OverflowNote): Promise<void> {
+    const retryIf = withStatus("RESOURCE_EXHAUSTED");
+    const retries = { attemptsMax: NOTE_TRIES, retryIf, delayMs: () => NOTE_PAUSE_MS };
+    return retry({ ...retries, timers: this.#deps.timers }, () => this.#notes.write(key, note));
   }
 
   #list(stored: Stored, checksums: PageChecksums): void {
