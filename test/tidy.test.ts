@@ -168,9 +168,8 @@ test("every file of src/ keeps the layout and the purity rules", () => {
 });
 
 test("no file of src/ is in an import cycle, not even by types", () => {
-  const checked = /^src\/(?!worker\/streams)/;
   const imports = new Map<string, string[]>();
-  for (const { path, lines } of sources().filter((source) => checked.test(source.path))) {
+  for (const { path, lines } of sources()) {
     const targets = lines.flatMap((line) => /(?:from |import\()"(\.[^"]+)"/.exec(line)?.[1] ?? []);
     imports.set(
       path,

@@ -10,7 +10,7 @@ import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Demand } from "../fetch/fetcher.ts";
 import type { Span } from "../fetch/ordered_read.ts";
 import type { BlockReader } from "../store/block_reader.ts";
-import type { Batch, BlockRange, ReadDeps } from "./block_source.ts";
+import type { Batch, BlockRange, ReadDeps } from "./read_types.ts";
 
 /** Clients may ask for chunks of one byte, so bounding a batch's bytes is not enough. */
 const BATCH_MESSAGES_MAX = 64;

@@ -9,8 +9,8 @@ import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Fetched } from "../fetch/extents.ts";
-import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { demandOf, firstBatchOf, isOfPeer, readCached } from "./cached_batch.ts";
+import type { Batch, BlockRange, BlockSource, ReadDeps } from "./read_types.ts";
 
 export class ColdSource implements BlockSource {
   readonly kind = "ufs";

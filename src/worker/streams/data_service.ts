@@ -21,13 +21,13 @@ import { Semaphore } from "../../world/concurrency.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { ReadDeps } from "./block_source.ts";
 import type { CacheTask } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
 import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
 import { type PersistServiceDeps, persistMethods } from "./persist_service.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
+import type { ReadDeps } from "./read_types.ts";
 import type { Receipts } from "./receipts.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
 

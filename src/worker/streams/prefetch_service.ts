@@ -10,9 +10,9 @@ import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts
 import { orTimeout } from "../../world/waiting.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
-import type { ReadDeps } from "./block_source.ts";
 import { isInUfs } from "./cache_jobs.ts";
 import { requiredBlockId } from "./local_block.ts";
+import type { ReadDeps } from "./read_types.ts";
 
 /** Bounds the ranges that one call queues. */
 const LOADED_MAX = 256;

@@ -29,11 +29,11 @@ import {
   type UsageMeter,
 } from "../api/usage_meter.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
-import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { isSomewhereElse, openSource } from "./block_source.ts";
 import { isOfPeer } from "./cached_batch.ts";
 import { forJava } from "./java_errors.ts";
 import { ReadProgress } from "./read_progress.ts";
+import type { Batch, BlockRange, BlockSource, ReadDeps } from "./read_types.ts";
 
 const COUNTERS = {
   cache: "bytesReadLocal",

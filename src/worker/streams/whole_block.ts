@@ -16,7 +16,7 @@ import type { Pieces, Source, Span } from "../fetch/ordered_read.ts";
 import { readInOrder } from "../fetch/ordered_read.ts";
 import { peerKey } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { ReadDeps } from "./block_source.ts";
+import type { ReadDeps } from "./read_types.ts";
 
 export type WholeBlockDeps = Pick<
   ReadDeps,
