@@ -46,7 +46,7 @@ export type ClientContext = {
    * Limits whole reads of each mount, which end by themselves. Streams are not counted, since they
    * last as long as their readers like. The key of cached blocks is null.
    */
-  readonly readTurns: Semaphores<bigint | null>;
+  readonly readSlots: Semaphores<bigint | null>;
   /** The streams to which workers may send ahead of their readers. */
   readonly sendingAhead: Set<object>;
   readonly chunkSize: ChunkSize;
@@ -56,7 +56,7 @@ export type ClientContext = {
    * Limits small files whose streams were ended, and that are being sent and completed. The keys
    * are the mounts to whose stores the files go; null: only to workers.
    */
-  readonly smallFileTurns: Semaphores<bigint | null>;
+  readonly smallFileSlots: Semaphores<bigint | null>;
   /** The user for reads of the under store. */
   readonly user: string;
   /** Called when all workers have failed a read or a write, and are tried again. */

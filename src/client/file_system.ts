@@ -224,11 +224,11 @@ export class FileSystem {
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
       replayMemory: new ReplayMemory(),
-      readTurns: new Semaphores(READS_MAX),
+      readSlots: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       chunkSize: new ChunkSize(),
       onTransfer: () => saturation.send(dataPlane().saturatedThreads),
-      smallFileTurns: new Semaphores(SMALL_FILES_MAX),
+      smallFileSlots: new Semaphores(SMALL_FILES_MAX),
       cachesPassively: async (path, signal) =>
         (await files.#defaultsAt(path, signal)).cachesPassively,
       inBackground(work) {

@@ -6,7 +6,6 @@
 
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
@@ -43,6 +42,7 @@ import { ONLY, type SavedState } from "../fuse/recovery/rows.ts";
 import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
 import { nodeWorld } from "../world/node_world.ts";
+import { orTimeout, poll } from "../world/waiting.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import { endHard } from "./process_end.ts";
@@ -262,8 +262,7 @@ class MountDaemon implements Daemon {
     const { files, device } = this.#mounted;
     this.#isHandingOver = true;
     device.pause();
-    const deadlineMs = performance.now() + DRAIN_MS;
-    while (!device.isDrained && performance.now() < deadlineMs) await sleep(DRAIN_POLL_MS);
+    await poll(() => device.isDrained, { everyMs: DRAIN_POLL_MS, timeoutMs: DRAIN_MS });
     await dataPlane().settled();
     const suspended = await files.suspend();
     if (recovery.prepareHandover()) {
@@ -314,7 +313,7 @@ class MountDaemon implements Daemon {
     const hasFolder = mountAt(this.#folder)?.device === number;
     if (hasFolder && !(await unmount(this.#folder))) await detach(this.#folder);
     // Programs may also use it after a lazy unmount, or in another mount namespace.
-    await Promise.race([mounted.device.ended, sleep(CLOSE_WITHIN_MS)]);
+    await orTimeout(mounted.device.ended, CLOSE_WITHIN_MS);
     await mounted.files.close();
     await this.#clients.close();
     // The number of a mount that has ended may be another one's.

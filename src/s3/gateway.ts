@@ -16,7 +16,7 @@ import { dataPlane } from "../data_plane/current_plane.ts";
 import { serveOnThreads } from "../data_plane/http_threads.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { Connections } from "../web/connections.ts";
-import { Semaphore } from "../world/concurrency.ts";
+import { Semaphores } from "../world/concurrency.ts";
 import { onHangUp } from "../world/hang_up.ts";
 import { HeaderCache } from "../world/header_cache.ts";
 import { settlesWithin } from "../world/waiting.ts";
@@ -148,7 +148,7 @@ export class S3Gateway {
   readonly #tagQueue: TagQueue;
   readonly #leases: LeasedFiles;
   readonly #layouts: BucketLayouts | undefined;
-  readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
+  readonly #mutexes = new Semaphores<string>(1);
 
   constructor(options: S3GatewayOptions) {
     this.#options = options;
@@ -320,7 +320,7 @@ export class S3Gateway {
       tagQueue: this.#tagQueue,
       nowMs: nowMs(),
       region: this.#options.rules().region ?? DEFAULT_REGION,
-      inTurn: (key, work) => this.#inTurn(key, work),
+      inTurn: (key, work) => this.#mutexes.run(key, work),
       signal,
     });
     for (const header of ignored) this.#warn(request, header);
@@ -459,17 +459,5 @@ export class S3Gateway {
     incoming.once("close", () => clearTimeout(timer));
     incoming.once("end", () => clearTimeout(timer));
     incoming.resume();
-  }
-
-  async #inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const turn = this.#turns.get(key) ?? { lock: new Semaphore(1), users: 0 };
-    this.#turns.set(key, turn);
-    turn.users += 1;
-    try {
-      return await turn.lock.run(work);
-    } finally {
-      turn.users -= 1;
-      if (turn.users === 0) this.#turns.delete(key);
-    }
   }
 }

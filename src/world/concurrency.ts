@@ -126,18 +126,24 @@ export class Semaphore {
 /** A semaphore for each key, so that the tasks of one key do not wait for those of another. */
 export class Semaphores<K> {
   readonly #count: number;
-  readonly #ofKeys = new Map<K, Semaphore>();
+  readonly #ofKeys = new Map<K, { readonly semaphore: Semaphore; taskCount: number }>();
 
   constructor(count: number) {
     this.#count = count;
   }
 
-  of(key: K): Semaphore {
-    let semaphore = this.#ofKeys.get(key);
-    if (semaphore === undefined) {
-      semaphore = new Semaphore(this.#count);
-      this.#ofKeys.set(key, semaphore);
+  waitingCount(key: K): number {
+    return this.#ofKeys.get(key)?.semaphore.waitingCount ?? 0;
+  }
+
+  /** A key takes memory only while it has tasks. */
+  async run<R>(key: K, work: () => Promise<R>, signal?: AbortSignal | null): Promise<R> {
+    const entry = this.#ofKeys.get(key) ?? { semaphore: new Semaphore(this.#count), taskCount: 0 };
+    if (entry.taskCount++ === 0) this.#ofKeys.set(key, entry);
+    try {
+      return await entry.semaphore.run(work, signal);
+    } finally {
+      if (--entry.taskCount === 0) this.#ofKeys.delete(key);
     }
-    return semaphore;
   }
 }

@@ -206,8 +206,8 @@ export class OpenedFile {
       invariant(at === Math.max(0, end - start), "a read gives all bytes of its range, or fails");
     };
     const isCached = status.blocks[Math.floor(start / status.blockSizeBytes)]?.locations.length;
-    // Reads that wait for a store must not take the turns of those that do not.
-    return this.#context.readTurns.of(isCached ? null : status.mountId).run(read, range.signal);
+    // Reads that wait for a store must not take the slots of those that do not.
+    return this.#context.readSlots.run(isCached ? null : status.mountId, read, range.signal);
   }
 
   #bounds(range: ReadRange): Bounds {

@@ -232,8 +232,8 @@ export class FileWriter {
    */
   ending<T>(work: () => Promise<T>): Promise<T> {
     if (this.#sentBytes > 0) return work();
-    const turns = this.#context.smallFileTurns.of(this.#ufs === null ? null : this.#file.mountId);
-    return turns.run(work, this.#cancelled.signal);
+    const mountId = this.#ufs === null ? null : this.#file.mountId;
+    return this.#context.smallFileSlots.run(mountId, work, this.#cancelled.signal);
   }
 
   /** Ends the streams to workers, after `sendRest`. No bytes may follow. */

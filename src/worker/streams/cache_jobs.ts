@@ -95,17 +95,20 @@ export class CacheJobs {
     if (known?.task.isPassive && !task.isPassive)
       return Promise.allSettled([known.done]).then(() => this.cache(task));
     if (known !== undefined) return known.done;
-    const slots = this.#slots.of(task.ufs?.mountId ?? null);
+    const mountId = task.ufs?.mountId ?? null;
+    const waitingCount = this.#slots.waitingCount(mountId);
     const { signal } = this.#stopped;
-    if (signal.aborted || slots.waitingCount >= QUEUED_MAX)
+    if (signal.aborted || waitingCount >= QUEUED_MAX)
       return Promise.reject(
         new RockpoolError(
           "RESOURCE_EXHAUSTED",
-          `Block ${blockId} is not cached: ${slots.waitingCount} blocks wait already`,
+          `Block ${blockId} is not cached: ${waitingCount} blocks wait already`,
           "Ask again later",
         ),
       );
-    const done = slots.run(() => this.#run(task), signal).finally(() => this.#jobs.delete(blockId));
+    const done = this.#slots
+      .run(mountId, () => this.#run(task), signal)
+      .finally(() => this.#jobs.delete(blockId));
     this.#jobs.set(blockId, { task, done });
     return done;
   }
