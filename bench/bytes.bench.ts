@@ -25,9 +25,9 @@ import { LocalCluster } from "../test/process/local_cluster.ts";
 import { BUCKET, bucketSettings } from "../test/services/cold_data.ts";
 import { startMinio } from "../test/services/minio_server.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../test/services/s3_servers.ts";
+import { type Defer, withCleanUp } from "./clean_up.ts";
 import { rclone } from "./cold/systems.ts";
 import { chosen, figure, numberFlag, printTable, saveResults } from "./harness.ts";
-import { type Defer, withCleanUp } from "./hot_paths/systems.ts";
 
 const FILE_BYTES = numberFlag("mib", 1024) * 2 ** 20;
 const ROUNDS = numberFlag("rounds", 3);

@@ -40,7 +40,12 @@ import { connect, openFile, respond } from "@rockpool/edge";
 import { AwsClient } from "aws4fetch";
 import { parquetReadObjects } from "hyparquet";
 const cache = new Map();
-async function run({ name, headers, masters, token, bucket, keys }) {
+// Masters name a worker by its own port, which is not far away.
+const plain = fetch;
+let worker;
+globalThis.fetch = (to, init) => plain(String(to).includes("/edge/block/") ? to.replace(new URL(to).origin, worker) : to, init);
+async function run({ name, headers, masters, token, bucket, keys, farWorker }) {
+  worker = farWorker;
   const isQuery = name.endsWith(".parquet");
   const query = async (file) => new Response(\`\${(await parquetReadObjects({ file, columns: ["id", "price"] })).length}\`);
   if (masters) {
@@ -71,7 +76,10 @@ function limited(): Pass {
     from.on("data", (bytes) => {
       freeMs = Math.max(freeMs, performance.now() - 20) + bytes.length / LINK_BYTES_PER_MS;
       from.pause();
-      setTimeout(() => to.write(bytes, () => from.resume()), freeMs - performance.now());
+      setTimeout(
+        () => to.write(bytes, () => from.resume()),
+        Math.max(0, freeMs - performance.now()),
+      );
     });
 }
 
@@ -132,11 +140,13 @@ async function latency({ cluster, files, webPort, token }: Site) {
       ["4 KiB", "small", randomBytes(4096), {}],
       ["64 KiB of a large file", "large", randomBytes(32 * MIB), { range: "bytes=-65536" }],
       ["hyparquet, two columns", "sales.parquet", (await salesParquet()).bytes, {}],
+      ["8 MiB", "medium", randomBytes(8 * MIB), {}],
     ] as const;
     for (const [, Key, Body] of steps) await minio.client.putObject({ Bucket: "lab", Key, Body });
     await cluster.cli("fs", "mount", ...mountOptionsFor(minio.endpoint), "/lab", "s3://lab/");
     const far = delayed(ONE_WAY_MS);
-    const rockpool = { masters: await relay(webPort, far, far), token };
+    const farWorker = await relay(cluster.node("worker", 1).webPort, far, far);
+    const rockpool = { masters: await relay(webPort, far, far), farWorker, token };
     const bucket = `${await relay(minio.port, delayed(ONE_WAY_MS + FIRST_BYTE_MS), far)}/lab/`;
     const keys = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY };
     const rows = [];

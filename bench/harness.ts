@@ -9,7 +9,7 @@
  * @module
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, totalmem } from "node:os";
 
 export type BenchCase = {
@@ -127,38 +127,6 @@ export function machineFacts() {
     node: process.version,
     v8: process.versions.v8,
   };
-}
-
-export type BenchTable = { readonly title: string; readonly results: readonly BenchResult[] };
-
-/** A minimum for a result. If the bench misses one, it exits with 1. */
-export type BenchTarget = { readonly text: string; readonly value: number; readonly min: number };
-
-/** Prints the results, and writes them to bench/results/<name>.json. */
-export function report(
-  name: string,
-  tables: readonly BenchTable[],
-  targets: readonly BenchTarget[],
-): void {
-  for (const { title, results } of tables) {
-    console.log(`\n${title}`);
-    for (const { name: what, bestNsPerCall, bestGBps, medianGBps } of results) {
-      const speed = bestGBps === null ? "" : `${bestGBps} GB/s (median ${medianGBps})`;
-      console.log(`  ${what.padEnd(44)} ${String(bestNsPerCall).padStart(12)} ns  ${speed}`);
-    }
-  }
-  console.log("");
-  for (const { text, value, min } of targets) {
-    console.log(
-      `${value >= min ? "reached" : "MISSED"}: ${text}: ${round(value)}, at least ${min}`,
-    );
-    if (value < min) process.exitCode = 1;
-  }
-  const machine = machineFacts();
-  mkdirSync("bench/results", { recursive: true });
-  const measuredAt = new Date().toISOString();
-  const text = JSON.stringify({ name, measuredAt, machine, tables, targets }, null, 2);
-  writeFileSync(`bench/results/${name}.json`, `${text}\n`);
 }
 
 /** CPU time that a process has used, from the kernel. The resolution is 10 ms. */

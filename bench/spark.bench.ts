@@ -17,8 +17,8 @@ import { LocalCluster } from "../test/process/local_cluster.ts";
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { type Minio, mountOptionsFor, startMinio } from "../test/services/minio_server.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../test/services/s3_servers.ts";
+import { withCleanUp } from "./clean_up.ts";
 import { numberFlag, printTable, saveResults, textFlag } from "./harness.ts";
-import { withCleanUp } from "./hot_paths/systems.ts";
 
 const TASKS = numberFlag("tasks", 10);
 const BUCKET = "lake";

@@ -5,10 +5,9 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { S3Proxy } from "../../test/process/s3_proxy.ts";
 import { BUCKET, Reader } from "../../test/services/cold_data.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../../test/services/s3_servers.ts";
-import { fromConda, mountRclone, type Site, startRockpool } from "../cold/systems.ts";
+import { fromConda, type Site, startRockpool } from "../cold/systems.ts";
 
 const PACKAGES = ["python=3.12", "pytorch-cpu", "nomkl", "numpy", "botocore"];
 /** As `--store` sets it. */
@@ -17,8 +16,6 @@ export const SYNCED = `alluxio.user.file.metadata.sync.interval=${SYNC_SECONDS}s
 
 export type Route = {
   readonly loader: Reader;
-  /** Replaces a mount by a new one, which has the cache but not the kernel's pages. */
-  readonly remount?: () => Promise<void>;
 };
 
 function loaderOf(...source: readonly string[]): Reader {
@@ -31,39 +28,18 @@ async function mounted(site: Site, mount: (point: string) => unknown): Promise<R
   mkdirSync(point);
   await mount(point);
   site.defer(() => execFileSync("umount", ["--lazy", point]));
-  const remount = async () => {
-    execFileSync("umount", [point]);
-    await mount(point);
-  };
-  return { loader: loaderOf(point), remount };
+  return { loader: loaderOf(point) };
 }
 
 export const ROUTES: Readonly<Record<string, (site: Site) => Promise<Route>>> = {
   async "rockpool-mount"(site) {
     const cluster = await startRockpool(site, [SYNCED]);
-    let count = 0;
     return mounted(site, async (point) => {
-      const logs = `-Dalluxio.logs.dir=${site.folder}/logs-${count++}`;
+      const logs = `-Dalluxio.logs.dir=${site.folder}/logs`;
       const { exit, stderr } = await cluster.cli("mount", logs, "/", point);
       if (exit !== 0) throw new Error(stderr);
     });
   },
-
-  async "rockpool-s3"(site) {
-    const cluster = await startRockpool(site, [SYNCED]);
-    const proxy = await S3Proxy.start(cluster);
-    site.defer(() => proxy.stop());
-    return { loader: loaderOf(proxy.endpoint, cluster.user, proxy.secret) };
-  },
-
-  "rclone-mount": (site) =>
-    mounted(site, (point) =>
-      mountRclone(site, point, {
-        "read-only": true,
-        "vfs-fast-fingerprint": true,
-        "dir-cache-time": `${SYNC_SECONDS}s`,
-      }),
-    ),
 
   direct: async ({ endpoint }) => ({ loader: loaderOf(endpoint, ACCESS_KEY, SECRET_KEY, BUCKET) }),
 };

@@ -13,7 +13,7 @@ import { jvmSetup } from "../../test/engines/setup.ts";
 import { CLI, type CommandResult } from "../../test/process/commands.ts";
 import type { LocalCluster } from "../../test/process/local_cluster.ts";
 import { S3Proxy } from "../../test/process/s3_proxy.ts";
-import { S3Client } from "../doors/s3_client.ts";
+import { S3Client } from "../small_files/s3_client.ts";
 
 export type Client = {
   readonly name: string;

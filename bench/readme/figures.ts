@@ -21,6 +21,15 @@ type Results = {
   training: { rows: TrainingRow[] };
   spark: { rows: (Cost & { route: string })[] };
   failover: { cells: Cell[] };
+  edge: {
+    latency: { step: string; rockpoolMs: number; bucketMs: number }[];
+    scaling: { oneMBps: number; threeMBps: number };
+    cpu: {
+      cached: { mebibytes: number; direct: boolean; secondsPerGB: number }[];
+      coldSecondsPerGB: number;
+    };
+    memory: { served: number; addedMiB: number; statusMs: number };
+  };
   core: {
     kernels: { name: string; wasmGBps: number; jsGBps: number }[];
     results: { flavour: string; cpuMsPerGB: Record<string, { best: number; median: number }> }[];
@@ -81,24 +90,63 @@ const coldReads = (work: string) =>
       assert.fail(`The result lacks "${work}" of ${system}`),
   );
 
+const ALLUXIO_CLIENT = "Java against Alluxio 2.9.4";
+
+function failoverCells(): Cell[] {
+  const alluxio: Cell[] = JSON.parse(readFileSync("bench/results/gap_alluxio.json", "utf8")).cells;
+  const renamed = alluxio.map((cell) => ({ ...cell, client: ALLUXIO_CLIENT }));
+  return [...resultOf("failover").cells, ...renamed];
+}
+
 /** The median over the trials of a client's longest wait. */
-function waitOf({ trials }: Cell): number {
-  const waitsMs = trials.map((one) => (one.failures.length > 0 ? null : one.longestMs) ?? Infinity);
-  return percentile(waitsMs, 0.5) / 1000;
+function waitOf(client: string, fault: Fault): string {
+  const cell = failoverCells().find((one) => one.client === client && one.fault === fault);
+  if (cell === undefined) return ABSENT;
+  const waitsMs = cell.trials.map(
+    (one) => (one.failures.length > 0 ? null : one.longestMs) ?? Infinity,
+  );
+  const medianMs = percentile(waitsMs, 0.5);
+  return medianMs === Infinity ? `over ${cell.capMs / 1000} s` : `${tenths(medianMs / 1000)} s`;
 }
 
-function slowestWait(fault: Fault): string {
-  const cells = resultOf("failover").cells.filter(
-    (cell) => cell.fault === fault && ["TypeScript", "mount", "S3"].includes(cell.client),
+function failover(): string {
+  const faults = ["leader-killed", "leader-frozen", "worker-frozen"] as const;
+  const clients = new Set(failoverCells().map(({ client }) => client));
+  return tableOf(
+    ["client", "leader killed", "leader frozen", "one of two workers frozen"],
+    [...clients].map((client) => [client, ...faults.map((fault) => waitOf(client, fault))]),
   );
-  return `${tenths(Math.max(...cells.map(waitOf)))} s`;
 }
 
-const failover = () =>
-  tableOf(
-    ["", "leader killed", "leader frozen"],
-    [["mount, S3 API and library", slowestWait("leader-killed"), slowestWait("leader-frozen")]],
+const edgeTimes = () =>
+  resultOf("edge").latency.map((row) => [row.step, `${row.rockpoolMs} ms`, `${row.bucketMs} ms`]);
+
+function edgeCapacity(): string {
+  const { cpu, scaling, memory } = resultOf("edge");
+  const cost = (reads: string, seconds: number) => [
+    `leader's CPU for a GB, in ${reads}`,
+    `${seconds.toFixed(2)} s`,
+  ];
+  return tableOf(
+    ["capacity", "value"],
+    [
+      ...cpu.cached.map(({ mebibytes, direct, secondsPerGB }) =>
+        cost(
+          `reads of ${mebibytes} MiB ${direct ? "from workers" : "that it relays"}`,
+          secondsPerGB,
+        ),
+      ),
+      cost("uncached reads of 8 MiB from workers", cpu.coldSecondsPerGB),
+      ["one worker, with all links at 10 MB/s", `${tenths(scaling.oneMBps)} MB/s`],
+      ["three such workers", `${tenths(scaling.threeMBps)} MB/s`],
+      [
+        `resident memory that ${figure(memory.served)} paused downloads add to the leader`,
+        `${figure(memory.addedMiB)} MiB`,
+      ],
+      ["a status call meanwhile", `${Math.round(memory.statusMs)} ms`],
+    ],
   );
+}
 
 /** The median CPU time for a GB, with WebAssembly and with JavaScript. */
 const coreCosts = (way: string) =>
@@ -108,15 +156,16 @@ const coreCosts = (way: string) =>
   );
 
 function headlines(): string {
-  const release = (part: Part) => `Release ${resultOf(part).machine.release}.`;
   const seconds = coldReads("large").map((cold) => `${tenths(cold.seconds)} s`);
-  const fetched = coldReads("footers").map((cold) => `${tenths(cold.fetchedPerRead)} ×`);
-  return `- **Failover of the other clients:** mount, S3 API and library wait ${slowestWait("leader-killed")} after \`kill -9\` of the
-  leader, and ${slowestWait("leader-frozen")} when it goes silent. ${release("failover")}
-- **Cold reads beside Alluxio:** its own client reads 512 MiB in ${seconds.join(" instead of ")},
-  and partial reads fetch ${fetched.join(" their bytes instead of ")}. ${release("alluxio")}
+  const waits = ["Java", ALLUXIO_CLIENT].map((client) => waitOf(client, "leader-killed"));
+  const [small, , query] = edgeTimes().map((row) => row.slice(1).join(" instead of "));
+  return `- **Failover beside Alluxio 2.9.4:** after \`kill -9\` of the leader, Alluxio's own Java client waits
+  ${waits.join(" instead of ")}.
+- **Cold reads beside Alluxio:** that client reads 512 MiB in ${seconds.join(" instead of ")}.
+- **An edge function beside the bucket**, both 25 ms away: a cached file of 4 KiB takes ${small},
+  and a Parquet query ${query}.
 - **WebAssembly beside JavaScript:** a worker serves a GB with ${coreCosts("read, worker").join(" of CPU instead of ")},
-  and stores one with ${coreCosts("write, worker").join(" instead of ")}. ${release("core")}`;
+  and stores one with ${coreCosts("write, worker").join(" instead of ")}.`;
 }
 
 function conditions(): string {
@@ -171,6 +220,8 @@ const BLOCKS: Readonly<Record<string, () => string>> = {
   headlines,
   conditions,
   failover,
+  edge: () => tableOf(["a Worker reads", "cached in Rockpool", "from the bucket"], edgeTimes()),
+  edgeCapacity,
   alluxio,
   core,
   training: () =>

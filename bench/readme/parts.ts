@@ -10,14 +10,9 @@ export const PARTS = {
   spark: { minutes: 3, words: ["spark", "--routes=rockpool,negative-cache,magic"] },
   failover: {
     minutes: 1.5,
-    words: [
-      "gap",
-      "--only=rockpool",
-      "--java=no",
-      "--trials=3",
-      "--faults=leader-killed,leader-frozen",
-    ],
+    words: ["gap", "--only=rockpool", "--trials=3", "--cap=5"],
   },
+  edge: { minutes: 2, words: ["edge_site"] },
   core: { minutes: 1.5, words: ["core", "--pairs=2"] },
   alluxio: {
     minutes: 3,

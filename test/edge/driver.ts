@@ -138,79 +138,6 @@ async function responses(client: RockpoolClient, { path }: Job): Promise<Outcome
   };
 }
 
-const median = (times: number[]) => times.sort((a, b) => a - b)[times.length >> 1] ?? 0;
-
-/** A plain WebSocket, with as little code as possible. */
-async function rawSocket(url: string): Promise<WebSocket> {
-  const { WebSocket: own } = globalThis as { WebSocket?: typeof WebSocket };
-  const { WebSocket: packaged } = own === undefined ? await import("ws") : { WebSocket: own };
-  // Both have the same interface.
-  const socket = new (packaged as typeof WebSocket)(url);
-  socket.binaryType = "arraybuffer";
-  await new Promise((resolve, reject) => {
-    socket.onopen = resolve;
-    socket.onerror = () => reject(new Error("The plain WebSocket fails"));
-  });
-  return socket;
-}
-
-/** Waits until the client's checksums are computed by WebAssembly, as they are when it reads. */
-async function kernelLoaded(client: RockpoolClient): Promise<void> {
-  const { crc } = client;
-  for (let tries = 0; client.crc === crc && tries < 100; tries++)
-    await new Promise((resolve) => setTimeout(resolve, 10));
-}
-
-async function raw(client: RockpoolClient, job: Job): Promise<Outcome> {
-  const { raw: url = "", length = 0, messageBytes = 0, isChecked = false } = job;
-  const socket = await rawSocket(url);
-  if (isChecked) await kernelLoaded(client);
-  const startedMs = performance.now();
-  let bytes = 0;
-  await new Promise<void>((resolve, reject) => {
-    socket.onmessage = ({ data }) => {
-      let size = (data as ArrayBuffer).byteLength;
-      if (isChecked) {
-        size -= 4;
-        const sum = new DataView(data as ArrayBuffer).getUint32(size, true);
-        if (client.crc(new Uint8Array(data as ArrayBuffer, 0, size)) !== sum)
-          reject(new Error("A message of the plain WebSocket is damaged"));
-      }
-      bytes += size;
-      if (bytes >= length) resolve();
-    };
-    socket.send(JSON.stringify({ bytes: length, messageBytes, isChecked }));
-  });
-  const tookMs = performance.now() - startedMs;
-  socket.close();
-  return { bytes, tookMs };
-}
-
-async function rawPings({ raw: url = "", times = 1 }: Job): Promise<Outcome> {
-  const socket = await rawSocket(url);
-  const took: number[] = [];
-  for (let time = 0; time < times; time++) {
-    const startedMs = performance.now();
-    await new Promise((resolve) => {
-      socket.onmessage = resolve;
-      socket.send("echo");
-    });
-    took.push(performance.now() - startedMs);
-  }
-  socket.close();
-  return { medianMs: median(took) };
-}
-
-async function pings(client: RockpoolClient, { path, times = 1 }: Job): Promise<Outcome> {
-  const took: number[] = [];
-  for (let time = 0; time < times; time++) {
-    const startedMs = performance.now();
-    await client.status(path);
-    took.push(performance.now() - startedMs);
-  }
-  return { medianMs: median(took) };
-}
-
 /** Reads the bytes and discards them. With `times` it reuses its own buffer. */
 async function swallow(client: RockpoolClient, { path, times = 1 }: Job): Promise<Outcome> {
   await client.status(path);
@@ -226,13 +153,6 @@ async function swallow(client: RockpoolClient, { path, times = 1 }: Job): Promis
     bytes += read.value.length;
     if (own !== null) memory = read.value.buffer as ArrayBuffer; // the returned buffer
   }
-}
-
-async function swallowDirect(client: RockpoolClient, { path }: Job): Promise<Outcome> {
-  const startedMs = performance.now();
-  let bytes = 0;
-  for await (const piece of readDirect(client, path)) bytes += piece.length;
-  return { bytes, tookMs: performance.now() - startedMs };
 }
 
 /** Changes files in a directory that it watches, and returns the received events. */
@@ -288,16 +208,8 @@ async function attempt(client: RockpoolClient, job: Job): Promise<Outcome> {
     }
     case "change":
       return change(client, job);
-    case "pings":
-      return pings(client, job);
-    case "raw":
-      return raw(client, job);
-    case "rawPings":
-      return rawPings(job);
     case "swallow":
       return swallow(client, job);
-    case "swallowDirect":
-      return swallowDirect(client, job);
     case "cached":
       return cached(client, job);
     case "refused":

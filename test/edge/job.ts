@@ -12,25 +12,12 @@ export type Job = {
     | "cached"
     | "direct"
     | "change"
-    | "pings"
-    | "raw"
-    | "rawPings"
-    | "swallow"
-    | "swallowDirect";
+    | "swallow";
   readonly masters: readonly string[];
   readonly token: string;
   readonly path: string;
   readonly offset?: number;
   readonly length?: number;
-  /**
-   * URL of a plain WebSocket for comparison. It sends as many bytes as requested, and echoes short
-   * messages.
-   */
-  readonly raw?: string;
-  /** Size of its messages. */
-  readonly messageBytes?: number;
-  /** Whether its messages end with their CRC-32C, which is compared. */
-  readonly isChecked?: boolean;
   /** How many times the file is read. */
   readonly times?: number;
   /** A URL to request after this many bytes. The read continues after the answer. */
@@ -46,8 +33,6 @@ export type Outcome = {
   readonly connects?: number;
   readonly damaged?: number;
   readonly tookMs?: number;
-  /** Median of the round trips. */
-  readonly medianMs?: number;
   readonly facts?: unknown;
   readonly error?: string;
 };

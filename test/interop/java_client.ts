@@ -45,9 +45,7 @@ export function fetchJars(pom: string, label: string): string {
 
 function compileDrivers(jars: string): string {
   const sources = readdirSync(SOURCES)
-    .filter((name) =>
-      /^(Interop|ShellServer|Calls|Clients|Writer|Load|Acls|Mounts)\.java$/.test(name),
-    )
+    .filter((name) => /^(Interop|ShellServer|Calls|Clients|Writer|Acls|Mounts)\.java$/.test(name))
     .map((name) => join(SOURCES, name));
   return cachedFolder(`interop/classes-${digestOf(sources)}`, (partial) => {
     execFileSync("javac", ["-nowarn", "-d", partial, "-cp", `${jars}/*`, ...sources], {
@@ -250,48 +248,5 @@ export class JavaWriter {
 
   kill(): void {
     this.#jvm.kill("SIGKILL");
-  }
-}
-
-/**
- * Runs the load program to its end. Returns the speed of each part by name, and the CPU time of
- * client and servers: µs a call, or ms a GB.
- * @param serversCpuMs CPU time that all servers have used so far
- */
-export async function runLoad(
-  classpath: string,
-  args: readonly string[],
-  serversCpuMs: () => number,
-): Promise<Readonly<Record<string, number>>> {
-  const jvm = spawnJava(classpath, ["load", ...args], { heap: "2g", isLongRunning: true });
-  if (jvm.stdout === null) throw new Error("The JVM has no standard output");
-  const lines = createInterface({ input: jvm.stdout })[Symbol.asyncIterator]();
-  const figures = await readFigures(lines, serversCpuMs);
-  const code = jvm.exitCode ?? (await new Promise<number | null>((done) => jvm.once("exit", done)));
-  if (code !== 0) throw new Error(`The load ${args.slice(0, 3).join(" ")} ended with ${code}`);
-  return figures;
-}
-
-/** Follows the output of one load. */
-export async function readFigures(
-  lines: AsyncIterator<string>,
-  serversCpuMs: () => number,
-): Promise<Readonly<Record<string, number>>> {
-  const figures: Record<string, number> = {};
-  const usedMs: Record<string, number> = {};
-  const perAmount = (ms: number, unit: string, amount: string) =>
-    Math.round(((unit === "MB/s" ? 1 : 1000) * ms) / Number(amount));
-  for (;;) {
-    const { done, value: line } = await lines.next();
-    if (done === true || line === "done") return figures;
-    const [name = "", word = "", unit = "", amount = "", clientMs = ""] = line.split("\t");
-    const sign = word === "begin" ? -1 : word === "end" ? 1 : 0;
-    if (sign !== 0) {
-      usedMs[name] = (usedMs[name] ?? 0) + sign * serversCpuMs();
-      continue;
-    }
-    figures[name] = Number(word);
-    figures[`${name}.serverCpu`] = perAmount(usedMs[name] ?? Number.NaN, unit, amount);
-    figures[`${name}.clientCpu`] = perAmount(Number(clientMs), unit, amount);
   }
 }

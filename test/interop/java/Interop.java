@@ -23,12 +23,6 @@ public final class Interop {
       case "mounts":
         new Mounts(rest, lines(), protocolOutput()).run();
         break;
-      case "load":
-        new Load(rest, protocolOutput()).run(true);
-        break;
-      case "loads":
-        Load.runEach(lines(), protocolOutput());
-        break;
       case "acls":
         new Acls(rest, lines(), protocolOutput()).run();
         break;

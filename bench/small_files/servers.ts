@@ -1,16 +1,15 @@
 /**
  * The S3 servers and mounts that are compared: Rockpool's, versitygw with rclone's mount of it,
- * SeaweedFS's and Alluxio's. Each has a master and a worker of its own, or a local folder.
+ * and SeaweedFS's. Each has a master and a worker of its own, or a local folder.
  * @module
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { openSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { AlluxioServer, answers } from "../../test/alluxio/alluxio_server.ts";
-import { fetchJars } from "../../test/interop/java_client.ts";
+import { answers } from "../../test/alluxio/alluxio_server.ts";
 import { LocalCluster } from "../../test/process/local_cluster.ts";
 import { S3Proxy } from "../../test/process/s3_proxy.ts";
 import { freePorts } from "../../test/services/ports.ts";
@@ -21,8 +20,8 @@ import type { S3Place } from "./s3_client.ts";
 export const BUCKET = "bench";
 
 /**
- * What was written is in the store when the answer comes, as with versitygw. By default both would
- * write it later, Alluxio with processes that do not run here.
+ * What was written is in the store when the answer comes, as with versitygw. By default
+ * Rockpool would write it later.
  */
 const WRITE_TYPE = { "alluxio.user.file.writetype.default": "CACHE_THROUGH" };
 
@@ -166,42 +165,6 @@ export async function startSeaweedfs(folder: string): Promise<Rival> {
     async stop() {
       if (mounted !== null) await ended(mounted);
       await ended(server);
-    },
-  };
-}
-
-export async function startAlluxio(folder: string, user: string): Promise<Rival> {
-  const home = join(folder, "alluxio");
-  const ports = await freePorts(7);
-  const port = ports[6] ?? 0;
-  await mkdir(home);
-  const server = new AlluxioServer({ folder: home, rootUfs: join(folder, "ufs"), ports, user });
-  const jars = fetchJars(resolve("test/alluxio/pom.xml"), "alluxio-processes");
-  const java = (main: string, ...words: readonly string[]) =>
-    [
-      "java",
-      ...server.words(main, { ...WRITE_TYPE, "alluxio.proxy.web.port": port }, jars),
-      ...words,
-    ] as const;
-  const running: ChildProcess[] = [];
-  try {
-    await server.start();
-    const proxy = java("alluxio.proxy.AlluxioProxy");
-    running.push(await started([...proxy], join(home, "proxy.log"), () => answers(port)));
-  } catch (error) {
-    await server.stop("SIGKILL");
-    throw error;
-  }
-  return {
-    name: "Alluxio 2.9.4",
-    s3: { endpoint: `http://127.0.0.1:${port}/api/v1/s3`, accessKey: user, secret: "any" },
-    async mount(at) {
-      const fuse = java("alluxio.fuse.AlluxioFuse", "-m", at, "-a", `/${BUCKET}`);
-      running.push(await started([...fuse], join(home, "fuse.log"), () => isMounted(at)));
-    },
-    async stop() {
-      for (const child of running.reverse()) await ended(child);
-      await server.stop("SIGKILL");
     },
   };
 }
