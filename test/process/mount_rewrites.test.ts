@@ -34,6 +34,23 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     assert.equal(await text("/report"), "first half");
   });
 
+  test("a new file is followed if it has holes, and not once it is overwritten", async () => {
+    const patched = await open(at("/patched"), "w");
+    for (const pass of ["aaa", "b"]) await patched.write(pass, 0);
+    const log = await open(at("/later"), "w");
+    await log.write("x");
+    await shows("/later", "x");
+    assert.notEqual(await text("/patched").catch(() => null), "baa");
+    const sparse = await open(at("/sparse"), "w");
+    await sparse.write("x", 2);
+    await mounted.cluster.until(
+      "others can write to it",
+      async () => (await mounted.files.getStatus("/sparse")).isCompleted,
+    );
+    await Promise.all([patched, log, sparse].map((file) => file.close()));
+    assert.equal(await text("/patched"), "baa");
+  });
+
   test("fallocate extends a file, and keeps its bytes", async () => {
     const fallocate = (...words: string[]) =>
       promisify(execFile)("fallocate", [...words, at("/f")]);

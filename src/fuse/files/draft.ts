@@ -76,6 +76,8 @@ export class Draft {
   /** All writes went to the end of the file; with `isAppendOnly`, by O_APPEND. */
   isSequential = true;
   isAppendOnly = true;
+  /** A write to a new file has replaced bytes of an earlier one. */
+  hasOverwritten = false;
   /** See deferred_attributes.ts. */
   attributes: NewAttributes | undefined;
   readonly buffer: WriteBuffer;
@@ -149,6 +151,14 @@ export class Draft {
     this.modified = instantOf(Date.now());
     if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
     this.#fence ??= this.#view.cluster.fenceOf(writer);
+  }
+
+  /** Precedes a write that does not go to the end of the file. */
+  noteSeek(startBytes: number, endBytes: number): void {
+    this.isSequential = false;
+    if (!this.isNew) return;
+    const sentBytes = (this.stream ?? this.#base)?.lengthBytes ?? 0;
+    this.hasOverwritten ||= startBytes < sentBytes || this.buffer.overlaps(startBytes, endBytes);
   }
 
   /** @param known the latest status, whose changes have come before this one */
@@ -432,6 +442,7 @@ export class Draft {
       modified,
       isSequential,
       isAppendOnly,
+      hasOverwritten: this.hasOverwritten,
       fence: this.#fence,
       buffer: this.buffer.save(),
       prefix: null,
@@ -450,6 +461,7 @@ export class Draft {
     this.modified = saved.modified;
     this.isSequential = saved.isSequential;
     this.isAppendOnly = saved.isAppendOnly;
+    this.hasOverwritten = saved.hasOverwritten === true;
     this.#fence = saved.fence;
     this.attributes = saved.attributes;
   }

@@ -469,7 +469,7 @@ export class OpenFile implements OpenVersion {
     if (at !== offsetBytes) this.#dropPages();
     this.#checkHole(at);
     const draft = this.#draftOf(opener);
-    draft.isSequential &&= at === this.lengthBytes;
+    if (at !== this.lengthBytes) draft.noteSeek(at, at + bytes.length);
     draft.isAppendOnly &&= isAppended;
     this.#commitLater(draft);
     const stream = this.#streamAt(at);
@@ -538,7 +538,8 @@ export class OpenFile implements OpenVersion {
 
   /** A timer may only add bytes to a file. It never replaces the old version by a partial one. */
   #mayBeFollowed(draft: Draft): boolean {
-    if (draft.isNew) return true;
+    // Other hosts may wait to fill the holes of a new file.
+    if (draft.isNew) return draft.isSequential || !draft.hasOverwritten;
     const isRewrite = draft.isWhole && this.status.lengthBytes > 0;
     return draft.isSequential && (!isRewrite || this.#parts.followsRewrites);
   }

@@ -103,6 +103,11 @@ export class WriteBuffer {
     return this.cuts(baseBytes) || (this.#ranges[0]?.start ?? Infinity) < baseBytes;
   }
 
+  overlaps(startBytes: number, endBytes: number): boolean {
+    const touching = this.#ranges.slice(...this.#touching({ start: startBytes, end: endBytes }));
+    return touching.some(({ start, end }) => start < endBytes && end > startBytes);
+  }
+
   lengthOver(baseBytes: number): number {
     return Math.max(Math.min(baseBytes, this.#truncatedBytes), this.#lengthMinBytes);
   }

@@ -45,6 +45,7 @@ export type SavedDraft = {
   readonly modified: Instant;
   readonly isSequential: boolean;
   readonly isAppendOnly: boolean;
+  readonly hasOverwritten?: boolean;
   readonly fence: bigint | undefined;
   readonly buffer: SavedBuffer;
   /** Up to release 0.5.0, a temporary file with the bytes that were streamed already. */
