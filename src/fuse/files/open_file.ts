@@ -667,6 +667,9 @@ export class OpenFile implements OpenVersion {
         await this.readerOf(reader.client)
           .keep(spool)
           .catch(() => undefined);
+      // The removal may outlive this process, so the next one must know of the copy.
+      this.#touch();
+      this.#parts.recorder.flush();
       await removal();
       this.node.isUnlinked = true;
       this.isRemoved = (await view.refresh(identity, this.node)) === null;
