@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import type { Cell, Fault } from "../gap/trials.ts";
 import { figure, type machineFacts, percentile, tableOf } from "../harness.ts";
+import { byteHeadlines, bytes, cores } from "./byte_figures.ts";
 import { PART_NAMES, type Part, resultPath } from "./parts.ts";
 
 export const FIGURE_PAGES = ["README.md", "docs/performance.md"];
@@ -148,13 +149,6 @@ function edgeCapacity(): string {
   );
 }
 
-/** The median CPU time for a GB, with WebAssembly and with JavaScript. */
-const coreCosts = (way: string) =>
-  resultOf("core").results.map(
-    ({ cpuMsPerGB }) =>
-      `${figure(cpuMsPerGB[way]?.median ?? assert.fail(`The result lacks "${way}"`))} ms`,
-  );
-
 function headlines(): string {
   const seconds = coldReads("large").map((cold) => `${tenths(cold.seconds)} s`);
   const waits = ["Java", ALLUXIO_CLIENT].map((client) => waitOf(client, "leader-killed"));
@@ -164,8 +158,7 @@ function headlines(): string {
 - **Cold reads beside Alluxio:** that client reads 512 MiB in ${seconds.join(" instead of ")}.
 - **An edge function beside the bucket**, both 25 ms away: a cached file of 4 KiB takes ${small},
   and a Parquet query ${query}.
-- **WebAssembly beside JavaScript:** a worker serves a GB with ${coreCosts("read, worker").join(" of CPU instead of ")},
-  and stores one with ${coreCosts("write, worker").join(" instead of ")}.`;
+${byteHeadlines()}`;
 }
 
 function conditions(): string {
@@ -224,6 +217,8 @@ const BLOCKS: Readonly<Record<string, () => string>> = {
   edgeCapacity,
   alluxio,
   core,
+  bytes,
+  cores,
   training: () =>
     tableOf(
       ["", "Rockpool", "no cache"],
