@@ -20,6 +20,7 @@ import {
   rmSync,
   statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
@@ -53,6 +54,20 @@ const shared = {
   ttl: -1,
 };
 
+const nameOf = (at: number) => `part-${String(at).padStart(8, "0")}`;
+
+/** A restored directory is synced when it is first listed, so its files must be in the store. */
+function writeStore(root: string, fileCount: number): void {
+  for (let at = 0; at < fileCount; at++) {
+    const directory = join(root, `directory-${Math.floor(at / FILES_EACH) + 1}`);
+    if (at % FILES_EACH === 0) mkdirSync(directory);
+    const [path, modified] = [join(directory, nameOf(at)), new Date(MADE_MS + at)];
+    writeFileSync(path, "");
+    truncateSync(path, 1000);
+    utimesSync(path, modified, modified);
+  }
+}
+
 /** Writes a backup with so many files, in directories of a thousand. */
 async function writeBackup(path: string, fileCount: number): Promise<void> {
   const file = await open(path, "w");
@@ -82,7 +97,7 @@ async function writeBackup(path: string, fileCount: number): Promise<void> {
       InodeFileEntry.encode({
         id: fileIdOf(container),
         parentId,
-        name: `part-${String(at).padStart(8, "0")}`,
+        name: nameOf(at),
         persistenceState: shared.persistenceState,
         creationTimeMs: MADE_MS,
         lastModificationTimeMs: MADE_MS,
@@ -244,7 +259,7 @@ async function measure({ folder, installation, fileCount, moveIn }: Move) {
   const listedMs = isMoveAlone ? null : await listAll(installation, fileCount);
   const listedCpuMs = cpuMs(masterPid(folder)) - moveCpuMs;
   const diskBytes = Number(
-    execFileSync("du", ["-sb", folder], { encoding: "utf8" }).split("\t")[0],
+    execFileSync("du", ["-sb", "--exclude=ufs", folder], { encoding: "utf8" }).split("\t")[0],
   );
   await installation.done("process", "stop", "all");
   const restartedMs = await timed(() => installation.done("process", "start", "all"));
@@ -285,6 +300,7 @@ async function main(): Promise<void> {
   const move = { folder, installation, fileCount, moveIn };
   try {
     await writeBackup(backup, fileCount);
+    writeStore(join(folder, "ufs"), isMoveAlone ? FILES_EACH : fileCount);
     const figures = await measure(move);
     const text = `${JSON.stringify({ machine: machineFacts(), ...figures }, null, 2)}\n`;
     mkdirSync("bench/results", { recursive: true });
