@@ -158,11 +158,14 @@ async function buildWebUi() {
     jsxImportSource: "preact",
     define: { ROCKPOOL_VERSION: JSON.stringify(version) },
     logLevel: "warning",
-    entryPoints: { app: "src/web_ui/main.tsx", style: "src/web_ui/style.css" },
+    entryPoints: {
+      app: "src/front_ends/web_ui/main.tsx",
+      style: "src/front_ends/web_ui/style.css",
+    },
     outdir: "dist/web_ui",
   });
   for (const name of ["index.html", "icon.svg"])
-    copyFileSync(`src/web_ui/${name}`, `dist/web_ui/${name}`);
+    copyFileSync(`src/front_ends/web_ui/${name}`, `dist/web_ui/${name}`);
   return metafile;
 }
 

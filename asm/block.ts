@@ -1,6 +1,6 @@
 /**
  * The block kernel: checksums of pages, chunks on the wire, and page tables.
- * `src/kernels/block_kernel.ts` draws the formats, and `block_kernel_js.ts` is the twin.
+ * `src/base/kernels/block_kernel.ts` draws the formats, and `block_kernel_js.ts` is the twin.
  *
  * The memory is shared by the threads of a process. Each has its own instance, and calls
  * `moveScratch` with a region of its own (crc32c.ts). All other addresses are arguments.

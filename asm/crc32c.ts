@@ -188,7 +188,7 @@ export function crc32c(from: usize, length: usize, seed: u32): u32 {
 }
 
 /**
- * Walks journal records (header of 28 bytes, drawn in src/kernels/kernels.ts) and verifies each. Writes their offsets to
+ * Walks journal records (header of 28 bytes, drawn in src/base/kernels/kernels.ts) and verifies each. Writes their offsets to
  * RESULTS, at most `countMax` (the host asks for at most 3072), and to SCAN their count and why it stopped.
  * Returns the bytes of the valid ones.
  */

@@ -1,6 +1,6 @@
 /**
- * The journal's encoders: a batch of the log (drawn in src/journal/log/record.ts) and a frame with entries for a peer
- * (src/journal/peers/peer_frame.ts). Each is made by one call, in the memory from which it is written or sent. That
+ * The journal's encoders: a batch of the log (drawn in src/consensus/journal/log/record.ts) and a frame with entries for a peer
+ * (src/consensus/journal/peers/peer_frame.ts). Each is made by one call, in the memory from which it is written or sent. That
  * memory is shared with the disk's thread.
  *
  * The host copies the payloads in, and describes them in the arena of `crc32c.ts`:

@@ -6,7 +6,7 @@ import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { FileSystem } from "../src/client/file_system.ts";
-import type { MasterStatus } from "../src/web/api_types.ts";
+import type { MasterStatus } from "../src/front_ends/web/api_types.ts";
 import type { LocalCluster } from "../test/process/local_cluster.ts";
 import { percentile } from "./harness.ts";
 

@@ -5,12 +5,16 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { CHUNK_BYTES } from "../src/common/limits.ts";
+import { CHUNK_BYTES } from "../src/base/common/limits.ts";
+import type { Flavour } from "../src/base/kernels/block_kernel.ts";
+import { CHUNK_TAG } from "../src/base/kernels/block_kernel.ts";
+import {
+  type Kernels,
+  RECORD_CRC_OFFSET,
+  RECORD_HEADER_BYTES,
+} from "../src/base/kernels/kernels.ts";
+import { openKernels } from "../src/base/kernels/load.ts";
 import { DataPlane } from "../src/data_plane/data_plane.ts";
-import type { Flavour } from "../src/kernels/block_kernel.ts";
-import { CHUNK_TAG } from "../src/kernels/block_kernel.ts";
-import { type Kernels, RECORD_CRC_OFFSET, RECORD_HEADER_BYTES } from "../src/kernels/kernels.ts";
-import { openKernels } from "../src/kernels/load.ts";
 import { measure } from "./harness.ts";
 
 const KiB = 1024;

@@ -27,16 +27,16 @@ import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { blockIdOf, fileIdOf } from "../src/common/ids.ts";
-import { freePortOffset } from "../src/local/free_ports.ts";
-import { planNodes } from "../src/local/plan.ts";
+import { blockIdOf, fileIdOf } from "../src/base/common/ids.ts";
 import { ENTRY } from "../src/master/backup/alluxio/entry_reader.ts";
 import { EntryWriter } from "../src/master/backup/alluxio/entry_writer.ts";
 import {
   BlockContainerIdGeneratorEntry,
   InodeDirectoryEntry,
   InodeFileEntry,
-} from "../src/proto/gen/alluxio_journal.ts";
+} from "../src/network/proto/gen/alluxio_journal.ts";
+import { freePortOffset } from "../src/tools/local/free_ports.ts";
+import { planNodes } from "../src/tools/local/plan.ts";
 import { Installation } from "../test/alluxio/installation.ts";
 import { cpuMs, machineFacts, numberFlag, textFlag } from "./harness.ts";
 

@@ -5,16 +5,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { MemberId } from "../src/common/ids.ts";
-import { nodeFileSystem } from "../src/journal/log/file_system.ts";
-import type { Crc32c } from "../src/journal/log/record.ts";
-import { listSegments, SEGMENT_BYTES } from "../src/journal/log/segment_file.ts";
-import { openWal } from "../src/journal/log/wal.ts";
-import { recoverWal } from "../src/journal/log/wal_recovery.ts";
-import { pathOfSegment } from "../src/journal/log/wal_scan.ts";
-import { openKernels } from "../src/kernels/load.ts";
-import type { Entry } from "../src/raft/messages.ts";
-import { nodeWorld } from "../src/world/node_world.ts";
+import type { MemberId } from "../src/base/common/ids.ts";
+import { openKernels } from "../src/base/kernels/load.ts";
+import { nodeWorld } from "../src/base/world/node_world.ts";
+import { nodeFileSystem } from "../src/consensus/journal/log/file_system.ts";
+import type { Crc32c } from "../src/consensus/journal/log/record.ts";
+import { listSegments, SEGMENT_BYTES } from "../src/consensus/journal/log/segment_file.ts";
+import { openWal } from "../src/consensus/journal/log/wal.ts";
+import { recoverWal } from "../src/consensus/journal/log/wal_recovery.ts";
+import { pathOfSegment } from "../src/consensus/journal/log/wal_scan.ts";
+import type { Entry } from "../src/consensus/raft/messages.ts";
 
 const MIB = 1024 * 1024;
 export const ENTRY_BYTES = 200;

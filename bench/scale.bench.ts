@@ -14,11 +14,11 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { parentPort, Worker, workerData } from "node:worker_threads";
+import { containerIdOf, type InodeId } from "../src/base/common/ids.ts";
 import { FileSystem } from "../src/client/file_system.ts";
-import { containerIdOf, type InodeId } from "../src/common/ids.ts";
-import { BlockMasterClientService } from "../src/proto/gen/block_master.ts";
-import { openChannel } from "../src/rpc/channel.ts";
-import { ENCODED } from "../src/rpc/service.ts";
+import { BlockMasterClientService } from "../src/network/proto/gen/block_master.ts";
+import { openChannel } from "../src/network/rpc/channel.ts";
+import { ENCODED } from "../src/network/rpc/service.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import {
   cpuMs,

@@ -18,14 +18,14 @@ const MODULE = "go.etcd.io/raft/v3@v3.6.0";
 const SUM = "h1:5NtvbDVYpnfZWcIHgGRk9DyzkBIXOi8j+DDp1IcnUWQ=";
 const DOWNLOAD_TIMEOUT_MS = 120_000;
 
-const core = "src/raft/core.ts";
-const log = "src/raft/log.ts";
-const leadership = "src/raft/leadership.ts";
+const core = "src/consensus/raft/core.ts";
+const log = "src/consensus/raft/log.ts";
+const leadership = "src/consensus/raft/leadership.ts";
 /** Each bug replaces one piece of source, which must occur exactly once. */
 const PLANTED = [
   {
     name: "half of the voters are a quorum",
-    file: "src/raft/quorum.ts",
+    file: "src/consensus/raft/quorum.ts",
     find: "Math.floor(voterCount / 2) + 1",
     replace: "Math.ceil(voterCount / 2)",
   },
@@ -86,13 +86,13 @@ const PLANTED = [
   },
   {
     name: "the window of entries is ignored",
-    file: "src/raft/progress.ts",
+    file: "src/consensus/raft/progress.ts",
     find: "entriesMax - this.#inflightEntries",
     replace: "entriesMax",
   },
   {
     name: "a rejected probe is not followed by another",
-    file: "src/raft/progress.ts",
+    file: "src/consensus/raft/progress.ts",
     find: 'return this.#mode === "replicate" || rejectedIndex === this.#nextIndex - 1;',
     replace: 'return this.#mode === "replicate";',
   },

@@ -1,5 +1,5 @@
 /**
- * Writes src/proto/gen/<name>.ts for each src/proto/<name>.proto: plain types and fast codecs.
+ * Writes src/network/proto/gen/<name>.ts for each src/network/proto/<name>.proto: plain types and fast codecs.
  *
  * A message `M` becomes `type M` (decoded messages, with all repeated fields and maps), `type
  * MInit` (messages to encode, in which these may be left out), and `const M`, its codec. An enum
@@ -12,9 +12,9 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { basename } from "node:path";
 import protobuf from "protobufjs";
 
-const SOURCE = "src/proto";
-const TARGET = "src/proto/gen";
-/** These carry bytes of files, or receipts with such bytes (src/rpc/checksummed.ts). */
+const SOURCE = "src/network/proto";
+const TARGET = "src/network/proto/gen";
+/** These carry bytes of files, or receipts with such bytes (src/network/rpc/checksummed.ts). */
 const CHECKSUMMED = new Set([
   ...["DeriveBlockRequest", "WriteResponse", "CompleteFilePRequest", "GetReceiptResponse"],
   ...["PersistFileRequest", "PersistFileResponse", "StageFileRequest", "StageFileResponse"],
@@ -414,7 +414,7 @@ function imports(body, modules, home) {
     return used.length === 0 ? [] : [`import ${isType}{ ${used.join(", ")} } from "${from}";`];
   };
   return [
-    ...named(["DecodeError"], "../../common/bytes.ts"),
+    ...named(["DecodeError"], "../../../base/common/bytes.ts"),
     ...named(["MessageCodec", "MethodShape"], "../../rpc/service.ts", "type "),
     ...named(["checksummed"], "../../rpc/checksummed.ts"),
     ...named(["append", "WireReader"], "../wire_reader.ts"),

@@ -9,6 +9,11 @@ const MOVES = [
   [/(?<=\{ forEachOf \} from "[./]+)src\/ufs\/attempts\.ts/g, "src/world/concurrency.ts"],
   [/\bforEachOf\b/g, "forEachLimited"],
   ["src/daemon/stores/under_stores.ts", "src/ufs/configured/under_stores.ts"],
+  [/(?<!\w\/)\bsrc\/(common|world|conf|telemetry|kernels|kv)\b/g, "src/base/$1"],
+  [/(?<!\w\/)\bsrc\/(rpc|proto|h2|tls|ldap)\b/g, "src/network/$1"],
+  [/(?<!\w\/)\bsrc\/(raft|journal|ufs_journal|zookeeper)\b/g, "src/consensus/$1"],
+  [/(?<!\w\/)\bsrc\/(s3|rest|fuse|csi|edge|web|web_ui)\b/g, "src/front_ends/$1"],
+  [/(?<!\w\/)\bsrc\/(shell|local|launch|processes)\b/g, "src/tools/$1"],
 ];
 
 export const followMoves = (source) =>

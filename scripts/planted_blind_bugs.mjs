@@ -163,7 +163,7 @@ export const BLIND_BUGS = [
   {
     name: "splitLockLosesTail",
     area: "locks",
-    file: "src/common/file_lock.ts",
+    file: "src/base/common/file_lock.ts",
     find: "if (lock.endBytes > change.endBytes)",
     replace: "else if (lock.endBytes > change.endBytes)",
     effect:
@@ -245,7 +245,7 @@ export const BLIND_BUGS = [
   {
     name: "lookupCountsAsReadPermission",
     area: "permissions",
-    file: "src/fuse/names/view.ts",
+    file: "src/front_ends/fuse/names/view.ts",
     find: "identity, accessBits = 0 } = known;",
     replace: "identity, accessBits = READ } = known;",
     effect: "On a mount, a user who may only look a small file up can open it for reading.",
@@ -280,7 +280,7 @@ export const BLIND_BUGS = [
   {
     name: "firstWriteOfHandleNotLogged",
     area: "recovery",
-    file: "src/fuse/files/open_files.ts",
+    file: "src/front_ends/fuse/files/open_files.ts",
     find: "if (handle.change !== change) this",
     replace: 'if (change === "none") this',
     effect:
@@ -289,7 +289,7 @@ export const BLIND_BUGS = [
   {
     name: "emptiedBlankFileHasNoCreator",
     area: "recovery",
-    file: "src/fuse/files/open_file.ts",
+    file: "src/front_ends/fuse/files/open_file.ts",
     find: "this.node.openCount === 1;",
     replace: "this.node.openCount === 0;",
     effect:
@@ -298,7 +298,7 @@ export const BLIND_BUGS = [
   {
     name: "recoveryForgetsAwaitedStore",
     area: "recovery",
-    file: "src/fuse/files/open_file.ts",
+    file: "src/front_ends/fuse/files/open_file.ts",
     find: "    this.awaitsStore = row.awaitsStore;\n",
     replace: "",
     effect:

@@ -8,16 +8,16 @@
  */
 export const SAFETY = ["I1", "I2", "I3", "I4", "I5", "I6", "I7", "I9", "I11", "I13"];
 
-const core = "src/raft/core.ts";
-const leadership = "src/raft/leadership.ts";
-const log = "src/raft/log.ts";
-const wal = "src/journal/log/wal.ts";
+const core = "src/consensus/raft/core.ts";
+const leadership = "src/consensus/raft/leadership.ts";
+const log = "src/consensus/raft/log.ts";
+const wal = "src/consensus/journal/log/wal.ts";
 
 export const PLANTED_BUGS = [
   // Bugs that are found soonest come first.
   {
     name: "skipFsync",
-    file: "src/journal/log/file_system.ts",
+    file: "src/consensus/journal/log/file_system.ts",
     find: "    await file.datasync();\n  } catch (cause) {",
     replace: "    await file.sizeSync();\n  } catch (cause) {",
   },
@@ -36,7 +36,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "commitByOneLess",
-    file: "src/raft/quorum.ts",
+    file: "src/consensus/raft/quorum.ts",
     find: "return Math.floor(voterCount / 2) + 1;",
     replace: "return Math.ceil(voterCount / 2) - (voterCount === 5 ? 1 : 0);",
   },
@@ -56,7 +56,7 @@ export const PLANTED_BUGS = [
   {
     name: "reusedReadId",
     shows: ["BUG"],
-    file: "src/journal/waiting.ts",
+    file: "src/consensus/journal/waiting.ts",
     find: "    this.#context += 1;\n    this.#asked.set(this.#context, this.#queued);",
     replace:
       "    this.#context = Math.max(1, this.#context);\n    this.#asked.set(this.#context, this.#queued);",
@@ -113,7 +113,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "checkpointNotSynced",
-    file: "src/journal/checkpoints/checkpoint_file.ts",
+    file: "src/consensus/journal/checkpoints/checkpoint_file.ts",
     find: "  await writeFully(file, encodeSeal(manifest, crc32c), imageBytes);\n  await file.datasync();",
     replace: "  await writeFully(file, encodeSeal(manifest, crc32c), imageBytes);",
   },
@@ -139,7 +139,7 @@ export const PLANTED_BUGS = [
     replace: "this.#reads.ask(context, this.#log.commitIndex);\n    this.#askQuorum();",
     also: [
       {
-        file: "src/journal/replicated_journal.ts",
+        file: "src/consensus/journal/replicated_journal.ts",
         find: "if (!isSameReign) this.#endReign();",
         replace:
           'if (!isSameReign) this.#endReign();\n    if (softState.role === "leader" && this.#servingTerm === null) this.#beginServing(softState.term);',
@@ -167,7 +167,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "wipedDiskKeepsItsId",
-    file: "src/journal/members/founding.ts",
+    file: "src/consensus/journal/members/founding.ts",
     find: 'knownAs === "same" && isSameGroup',
     replace: "isSameGroup",
   },
@@ -180,7 +180,7 @@ export const PLANTED_BUGS = [
     replace: "if (log.commitIndex === index) {",
     also: [
       {
-        file: "src/journal/thread/raft_loop.ts",
+        file: "src/consensus/journal/thread/raft_loop.ts",
         find: "const isNews = checkpoint.snapshot.index > delivery.deliveredIndex;",
         replace: "const isNews = checkpoint.snapshot.index > 0;",
       },
@@ -196,12 +196,12 @@ export const PLANTED_BUGS = [
     // Waiting callers are rejected at the end of a leadership. That would hide this bug, so both
     // checks are removed.
     name: "answerForAnotherEntry",
-    file: "src/journal/waiting.ts",
+    file: "src/consensus/journal/waiting.ts",
     find: "if (head.term !== term) this.#rejectUntil(head, end, overwritten);",
     replace: "if (head.term > term) this.#rejectUntil(head, end, overwritten);",
     also: [
       {
-        file: "src/journal/replicated_journal.ts",
+        file: "src/consensus/journal/replicated_journal.ts",
         find: "    this.#proposals.rejectAll(error);\n",
         replace: "",
       },
@@ -228,7 +228,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "truncateDamaged",
-    file: "src/journal/log/wal_recovery.ts",
+    file: "src/consensus/journal/log/wal_recovery.ts",
     find: "  const hole = log.hole ?? holeAtEnd(walk, log, survey);\n  if (hole !== null)",
     replace:
       "  const hole = log.hole ?? holeAtEnd(walk, log, survey);\n  if (hole !== null && log.hole !== null)",
@@ -249,7 +249,7 @@ export const PLANTED_BUGS = [
   {
     name: "damagedCheckpointIsServed",
     shows: ["I8"],
-    file: "src/journal/checkpoints/checkpoint_store.ts",
+    file: "src/consensus/journal/checkpoints/checkpoint_store.ts",
     find: "if (offsetBytes === 0 && !(await this.#isSound(found))) return null;",
     replace: "if (offsetBytes < 0 && !(await this.#isSound(found))) return null;",
   },
@@ -261,20 +261,20 @@ export const PLANTED_BUGS = [
   },
   {
     name: "promiseTooLittle",
-    file: "src/journal/log/wal_recovery.ts",
+    file: "src/consensus/journal/log/wal_recovery.ts",
     find: "const promised = mark.promised !== null && isAtLeast(mark.promised, last) ? mark.promised : last;",
     replace: "const promised = prefix; void isAtLeast;",
   },
   {
     name: "nothingToOfferAfterACut",
     shows: ["I8"],
-    file: "src/journal/checkpoints/state_keeper.ts",
+    file: "src/consensus/journal/checkpoints/state_keeper.ts",
     find: "const isLacking = this.#options.logBegin() > (this.snapshot()?.index ?? 0);",
     replace: "const isLacking = this.#options.logBegin() < 0;",
   },
   {
     name: "resumedWithoutRewriting",
-    file: "src/journal/checkpoints/checkpoint_store.ts",
+    file: "src/consensus/journal/checkpoints/checkpoint_store.ts",
     find: "      await rewrite(file);\n",
     replace: "",
   },

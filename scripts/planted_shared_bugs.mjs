@@ -4,9 +4,9 @@
  */
 export const SAFETY = ["I1", "I2", "I4", "I6", "I7", "I10", "I11"];
 
-const core = "src/ufs_journal/shared_journal_loop.ts";
-const log = "src/ufs_journal/ufs_log.ts";
-const windows = "src/ufs_journal/windows.ts";
+const core = "src/consensus/ufs_journal/shared_journal_loop.ts";
+const log = "src/consensus/ufs_journal/ufs_log.ts";
+const windows = "src/consensus/ufs_journal/windows.ts";
 
 export const PLANTED_BUGS = [
   {
@@ -29,7 +29,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "ambiguousTakenForSuccess",
-    file: "src/ufs_journal/appender.ts",
+    file: "src/consensus/ufs_journal/appender.ts",
     find: "        this.tell(error);\n        if (!isWanted())",
     replace:
       '        if (isAmbiguous(error)) return { kind: "appended", end: draft.end };\n        if (!isWanted())',

@@ -14,7 +14,11 @@ const SERVERS = [
   "ufs/local",
 ];
 /** These only send requests. */
-const FRONT_ENDS = ["client", "fuse", "s3/(objects|publish|write_object|uploads)"];
+const FRONT_ENDS = [
+  "client",
+  "front_ends/fuse",
+  "front_ends/s3/(objects|publish|write_object|uploads)",
+];
 
 /** Whole files of the servers that take no part in a user's change of a file, by their role. */
 const OTHER_ROLES = {

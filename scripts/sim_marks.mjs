@@ -1,5 +1,5 @@
 /**
- * Compares the marks in the sources (src/common/marks.ts) with those that seeds have reached.
+ * Compares the marks in the sources (src/base/common/marks.ts) with those that seeds have reached.
  */
 import { readdirSync, readFileSync } from "node:fs";
 

@@ -84,12 +84,12 @@ const substitutes = {
 /** Limits of the product, lowered so that small files and short waits stand for large and long ones. */
 const SCALED = [
   ["src/worker/health/link_probe.ts", "REPLY_BYTES_MAX", 256],
-  ["src/common/staging.ts", "INLINE_BYTES_MAX", 1024],
+  ["src/base/common/staging.ts", "INLINE_BYTES_MAX", 1024],
   ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],
-  ["src/common/limits.ts", "PAGE_BYTES", 256],
-  ["src/common/limits.ts", "LONG_CHUNK_BYTES", 2 ** 21],
+  ["src/base/common/limits.ts", "PAGE_BYTES", 256],
+  ["src/base/common/limits.ts", "LONG_CHUNK_BYTES", 2 ** 21],
   ["src/client/read/block_read.ts", "CHUNK_BYTES", 768],
   ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
   ["src/worker/fetch/fetcher.ts", "PEER_RANGE_BYTES_MAX", 1536],
@@ -103,8 +103,8 @@ const SCALED = [
   ["src/client/write/detached_file.ts", "RENEW_MS", 2000],
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
-  ["src/fuse/files/scratch.ts", "MEMORY_BYTES_MAX", 6000],
-  ["src/fuse/files/write_buffer.ts", "PAGE_BYTES", 500],
+  ["src/front_ends/fuse/files/scratch.ts", "MEMORY_BYTES_MAX", 6000],
+  ["src/front_ends/fuse/files/write_buffer.ts", "PAGE_BYTES", 500],
   ["src/master/leader/durability/new_names.ts", "STEP_MS", 20],
   ["src/master/leader/durability/success_markers.ts", "OUTAGE_MAX_MS", 8000],
 ].map(([file, name, value]) => ({

@@ -1,6 +1,6 @@
 /**
  * Runs unit tests: all, or those whose path begins with one of the arguments, as in `node
- * scripts/unit.mjs src/raft test/tidy`. The tests are bundled into a few files per core, because
+ * scripts/unit.mjs src/consensus/raft test/tidy`. The tests are bundled into a few files per core, because
  * one bundle per test file would start much more slowly. `--verbose` prints every test.
  * `--short` leaves out the slow files, and `--slow` runs only those.
  */
@@ -22,15 +22,16 @@ const TIMEOUT_MS = 600_000;
 
 /** The slowest files: they sweep fault points, run many seeds, or wait for disks and backoffs. */
 const SLOW = [
-  "src/edge/gateway",
-  "src/journal/checkpoints/checkpoint_faults",
-  "src/journal/checkpoints/checkpoints",
-  "src/journal/log/wal_damage",
-  "src/journal/log/wal_faults",
-  "src/journal/log/wal_random",
-  "src/journal/members/members",
-  "src/journal/members/newcomer",
-  "src/kv/image",
+  "src/base/kv/image",
+  "src/consensus/journal/checkpoints/checkpoint_faults",
+  "src/consensus/journal/checkpoints/checkpoints",
+  "src/consensus/journal/log/wal_damage",
+  "src/consensus/journal/log/wal_faults",
+  "src/consensus/journal/log/wal_random",
+  "src/consensus/journal/members/members",
+  "src/consensus/journal/members/newcomer",
+  "src/consensus/raft/random",
+  "src/front_ends/edge/gateway",
   "src/master/backup/restorer",
   "src/master/leader/durability/persist_barrier",
   "src/master/leader/entry_times",
@@ -41,10 +42,9 @@ const SLOW = [
   "src/master/leader/sync/evictions",
   "src/master/leader/sync/lookups_random",
   "src/master/leader/sync/tree_walks",
-  "src/proto/codecs",
-  "src/raft/random",
-  "src/rpc/grpc",
-  "src/shell/interrupt",
+  "src/network/proto/codecs",
+  "src/network/rpc/grpc",
+  "src/tools/shell/interrupt",
   "src/ufs/azure/azure_bucket",
   "src/ufs/hdfs/hdfs_late_calls",
   "src/ufs/hdfs/hdfs_router",

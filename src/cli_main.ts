@@ -9,14 +9,14 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "./common/errors.ts";
-import { defaultHome } from "./conf/load.ts";
-import { asCalled, calledAs } from "./launch/called_as.ts";
-import type { LocalParts } from "./local/cluster.ts";
-import { runCli, type ShellParts } from "./shell/cli.ts";
-import { type Console, EXIT_OK, Interrupted, sayError } from "./shell/core/console.ts";
-import { isFile, writeWhole } from "./shell/core/file_output.ts";
-import { standardInput } from "./shell/core/standard_input.ts";
+import { messageOf } from "./base/common/errors.ts";
+import { defaultHome } from "./base/conf/load.ts";
+import { asCalled, calledAs } from "./tools/launch/called_as.ts";
+import type { LocalParts } from "./tools/local/cluster.ts";
+import { runCli, type ShellParts } from "./tools/shell/cli.ts";
+import { type Console, EXIT_OK, Interrupted, sayError } from "./tools/shell/core/console.ts";
+import { isFile, writeWhole } from "./tools/shell/core/file_output.ts";
+import { standardInput } from "./tools/shell/core/standard_input.ts";
 
 const here = dirname(fileURLToPath(import.meta.url));
 const home = dirname(here);
@@ -130,7 +130,7 @@ const command = calledAs({
 
 async function localParts(): Promise<LocalParts> {
   const { formatMaster, formatWorker } = await import("./daemon/journal/format.ts");
-  const { loadConfiguration } = await import("./conf/load.ts");
+  const { loadConfiguration } = await import("./base/conf/load.ts");
   return {
     mainScript,
     async format({ kind, home: nodeHome, confDir, definitions }) {
@@ -150,19 +150,21 @@ async function localParts(): Promise<LocalParts> {
 const parts: ShellParts = {
   version: version(),
   async runLocal(words, console) {
-    const { runLocal } = await import("./local/commands.ts");
+    const { runLocal } = await import("./tools/local/commands.ts");
     return runLocal(words, {
       ...(await localParts()),
       cliScript,
       ...localDir(),
       async checkStore(store, master) {
         const { checkStore } = await import("./ufs/configured/store_diagnosis.ts");
-        const { loadConfiguration } = await import("./conf/load.ts");
+        const { loadConfiguration } = await import("./base/conf/load.ts");
         const { configuration } = loadConfiguration({ ...master, kind: "master", variables: {} });
         return checkStore(configuration, store);
       },
       async requireFuse(folder) {
-        const { fusermountLauncher, isRoot } = await import("./fuse/kernel/fusermount.ts");
+        const { fusermountLauncher, isRoot } = await import(
+          "./front_ends/fuse/kernel/fusermount.ts"
+        );
         if (!isRoot())
           fusermountLauncher({ folder, source: "", isReadOnly: false }, process.env["PATH"] ?? "");
       },
@@ -172,13 +174,13 @@ const parts: ShellParts = {
   },
   async askZooKeeper(configuration, connect) {
     const { findMasters } = await import("./daemon/zookeeper_masters.ts");
-    const { nodeWorld } = await import("./world/node_world.ts");
+    const { nodeWorld } = await import("./base/world/node_world.ts");
     return findMasters(configuration, nodeWorld(), connect);
   },
   local: localParts,
   cliScript,
-  storeTests: async () => (await import("./shell/exec/store_tests.ts")).storeTests,
-  journalTools: async () => (await import("./shell/journal/journal_tools.ts")).journalTools,
+  storeTests: async () => (await import("./tools/shell/exec/store_tests.ts")).storeTests,
+  journalTools: async () => (await import("./tools/shell/journal/journal_tools.ts")).journalTools,
   processes: {
     mainScript,
     async lookAtJournal(configuration) {

@@ -8,9 +8,9 @@ import { PAGE_CRCS } from "./data_plane/data_plane.ts";
 import { HTTP_CONNECTIONS } from "./data_plane/http_threads.ts";
 import { serveMainThread } from "./data_plane/thread_host.ts";
 import { PING } from "./data_plane/thread_protocol.ts";
-import { WRITE_ANSWER } from "./fuse/kernel/device.ts";
-import { CLIENT_CONNECTION } from "./rpc/client_connection.ts";
-import { SERVER_CONNECTIONS } from "./rpc/server_threads.ts";
+import { WRITE_ANSWER } from "./front_ends/fuse/kernel/device.ts";
+import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
+import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
 import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
 

@@ -1,22 +1,22 @@
 /**
- * Entry point of two threads: the journal thread (src/journal/thread/journal_thread.ts), and the
- * thread that it starts for its disk (src/journal/log/disk_thread.ts).
+ * Entry point of two threads: the journal thread (src/consensus/journal/thread/journal_thread.ts),
+ * and the thread that it starts for its disk (src/consensus/journal/log/disk_thread.ts).
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { invariant } from "./common/invariant.ts";
-import type { FromThread, ToThread } from "./journal/api/journal_protocol.ts";
-import { Wire } from "./journal/api/thread_wire.ts";
-import { WasmCodec } from "./journal/codec/wasm_codec.ts";
-import { DiskThread, type DiskWorkerData, serveDisk } from "./journal/log/disk_thread.ts";
-import { DiskWriter } from "./journal/log/disk_writer.ts";
-import { nodeFileSystem } from "./journal/log/file_system.ts";
-import { tcpTransport } from "./journal/peers/raft_transport.ts";
-import { JournalCore } from "./journal/thread/journal_thread.ts";
-import { Wakefulness } from "./journal/thread/stay_awake.ts";
-import type { ThreadWorkerData } from "./journal/thread_port.ts";
-import { compileJournalKernel, openKernels } from "./kernels/load.ts";
-import { nodeWorld } from "./world/node_world.ts";
+import { invariant } from "./base/common/invariant.ts";
+import { compileJournalKernel, openKernels } from "./base/kernels/load.ts";
+import { nodeWorld } from "./base/world/node_world.ts";
+import type { FromThread, ToThread } from "./consensus/journal/api/journal_protocol.ts";
+import { Wire } from "./consensus/journal/api/thread_wire.ts";
+import { WasmCodec } from "./consensus/journal/codec/wasm_codec.ts";
+import { DiskThread, type DiskWorkerData, serveDisk } from "./consensus/journal/log/disk_thread.ts";
+import { DiskWriter } from "./consensus/journal/log/disk_writer.ts";
+import { nodeFileSystem } from "./consensus/journal/log/file_system.ts";
+import { tcpTransport } from "./consensus/journal/peers/raft_transport.ts";
+import { JournalCore } from "./consensus/journal/thread/journal_thread.ts";
+import { Wakefulness } from "./consensus/journal/thread/stay_awake.ts";
+import type { ThreadWorkerData } from "./consensus/journal/thread_port.ts";
 
 /** Small, because the thread only computes checksums of bytes outside of the arena. */
 const ARENA_BYTES = 64 * 1024;

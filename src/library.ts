@@ -6,14 +6,15 @@
  *     const files = await FileSystem.connect({ masters: "alluxio://zk@zk1:2181,zk2:2181,zk3:2181/" });
  * @module
  */
+
+import { RockpoolError } from "./base/common/errors.ts";
+import { type KeySpec, parseHostPort } from "./base/conf/key_spec.ts";
+import { ZooKeeperKeys } from "./base/conf/zookeeper_keys.ts";
+import { nodeWorld } from "./base/world/node_world.ts";
 import type { PropertyReader } from "./client/connection/authority.ts";
 import { FileSystem as ClientFileSystem, type ConnectOptions } from "./client/file_system.ts";
-import { RockpoolError } from "./common/errors.ts";
-import { type KeySpec, parseHostPort } from "./conf/key_spec.ts";
-import { ZooKeeperKeys } from "./conf/zookeeper_keys.ts";
-import type { MasterInquiry } from "./rpc/master_channel.ts";
-import { nodeWorld } from "./world/node_world.ts";
-import { inquireMasters } from "./zookeeper/master_inquiry.ts";
+import { inquireMasters } from "./consensus/zookeeper/master_inquiry.ts";
+import type { MasterInquiry } from "./network/rpc/master_channel.ts";
 
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
 export {

@@ -12,25 +12,25 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
-import { EXIT, messageOf, RockpoolError, remedyOf } from "./common/errors.ts";
-import { CommonKeys } from "./conf/common_keys.ts";
-import type { Configuration } from "./conf/configuration.ts";
-import { LiveConfiguration } from "./conf/live.ts";
-import { defaultHome, type Loaded, loadConfiguration, localConfDirs } from "./conf/load.ts";
-import { MasterKeys } from "./conf/master_keys.ts";
-import { MountKeys } from "./conf/mount_keys.ts";
-import { namesWithoutEffect, requireSafe } from "./conf/property_support.ts";
+import { EXIT, messageOf, RockpoolError, remedyOf } from "./base/common/errors.ts";
+import { CommonKeys } from "./base/conf/common_keys.ts";
+import type { Configuration } from "./base/conf/configuration.ts";
+import { LiveConfiguration } from "./base/conf/live.ts";
+import { defaultHome, type Loaded, loadConfiguration, localConfDirs } from "./base/conf/load.ts";
+import { MasterKeys } from "./base/conf/master_keys.ts";
+import { MountKeys } from "./base/conf/mount_keys.ts";
+import { namesWithoutEffect, requireSafe } from "./base/conf/property_support.ts";
+import { createLogger } from "./base/telemetry/logger.ts";
+import { createMetrics } from "./base/telemetry/metrics.ts";
+import { createTelemetry } from "./base/telemetry/telemetry.ts";
+import { nodeWorld } from "./base/world/node_world.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
 import { startDataPlane } from "./daemon/data_plane.ts";
 import { limitHeapGrowth } from "./daemon/heap_growth.ts";
 import { endAtOnce, endHard, endProcess } from "./daemon/process_end.ts";
-import { asCalled, calledAs } from "./launch/called_as.ts";
-import { nameWarnings } from "./launch/visible_name.ts";
-import { createLogger } from "./telemetry/logger.ts";
-import { createMetrics } from "./telemetry/metrics.ts";
-import { createTelemetry } from "./telemetry/telemetry.ts";
-import { nodeWorld } from "./world/node_world.ts";
+import { asCalled, calledAs } from "./tools/launch/called_as.ts";
+import { nameWarnings } from "./tools/launch/visible_name.ts";
 
 const USAGE = "Usage: rockpool master|worker|proxy|fuse [--conf-dir DIR] [-Dkey=value ...]";
 
@@ -151,7 +151,7 @@ async function joinLocalCluster(kind: Kind, { localDir }: Loaded, context: Daemo
   const hasItsMasters =
     context.configuration.source(MasterKeys.rpcAddresses.key) === "SITE_PROPERTY";
   if ((kind !== "proxy" && kind !== "fuse") || localDir === null || !hasItsMasters) return;
-  const { registerGateway } = await import("./local/gateways.ts");
+  const { registerGateway } = await import("./tools/local/gateways.ts");
   try {
     registerGateway(
       localDir,

@@ -69,7 +69,7 @@ test("a change of the Hadoop classes runs their tests", () => {
 });
 
 test("suites get their turns while changes concern only others", () => {
-  const changed = ["src/raft/core.ts", "src/proto/file.proto"];
+  const changed = ["src/consensus/raft/core.ts", "src/network/proto/file.proto"];
   const names = COMMITS.flatMap((commit) => namesOf(shareOf(commit, changed)));
   for (const { name } of ROTATION) {
     const turns = names.filter((one) => one === name).length;

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { environmentAssignments, variablesWithoutEffect } from "../src/conf/environment.ts";
-import { standingOf } from "../src/conf/property_support.ts";
+import { environmentAssignments, variablesWithoutEffect } from "../src/base/conf/environment.ts";
+import { standingOf } from "../src/base/conf/property_support.ts";
 
 const read = (path: string) => readFileSync(`deploy/${path}`, "utf8");
 

@@ -9,9 +9,9 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { FIGURE_PAGES, withFigures, writeFigures } from "../bench/readme/figures.ts";
-import { LOCAL_USAGE } from "../src/local/commands.ts";
-import { OLD_WORDS } from "../src/shell/command_groups.ts";
-import { allCommands } from "../src/shell/shell_fixture.ts";
+import { LOCAL_USAGE } from "../src/tools/local/commands.ts";
+import { OLD_WORDS } from "../src/tools/shell/command_groups.ts";
+import { allCommands } from "../src/tools/shell/shell_fixture.ts";
 import { propertiesPage } from "./properties_page.ts";
 
 /** Not in the repository. */
@@ -57,7 +57,7 @@ test("the page of properties has what their declarations say", () => {
   if (IS_WRITING) writeFileSync(PROPERTIES_PAGE, wanted);
   assert.ok(
     readFileSync(PROPERTIES_PAGE, "utf8") === wanted,
-    `${PROPERTIES_PAGE} is generated from src/conf, and out of date: run \`npm run docs\``,
+    `${PROPERTIES_PAGE} is generated from src/base/conf, and out of date: run \`npm run docs\``,
   );
 });
 

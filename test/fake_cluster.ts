@@ -4,18 +4,22 @@
  * @module
  */
 import { posix } from "node:path";
-import { RockpoolError } from "../src/common/errors.ts";
-import { BlockMasterClientService } from "../src/proto/gen/block_master.ts";
-import { BlockWorker, type ReadRequest, RequestType } from "../src/proto/gen/block_worker.ts";
+import { RockpoolError } from "../src/base/common/errors.ts";
+import { BlockMasterClientService } from "../src/network/proto/gen/block_master.ts";
+import {
+  BlockWorker,
+  type ReadRequest,
+  RequestType,
+} from "../src/network/proto/gen/block_worker.ts";
 import {
   type FileInfoInit,
   FileSystemMasterClientService,
-} from "../src/proto/gen/file_system_master.ts";
-import { ServiceVersionClientService } from "../src/proto/gen/version.ts";
-import { GrpcServer } from "../src/rpc/grpc_server.ts";
-import { SaslAuthentication } from "../src/rpc/sasl.ts";
-import { bidi, type ServiceTable, serverStream, unary } from "../src/rpc/service.ts";
-import { type WriteMessage, writeBlockShape } from "../src/rpc/write_messages.ts";
+} from "../src/network/proto/gen/file_system_master.ts";
+import { ServiceVersionClientService } from "../src/network/proto/gen/version.ts";
+import { GrpcServer } from "../src/network/rpc/grpc_server.ts";
+import { SaslAuthentication } from "../src/network/rpc/sasl.ts";
+import { bidi, type ServiceTable, serverStream, unary } from "../src/network/rpc/service.ts";
+import { type WriteMessage, writeBlockShape } from "../src/network/rpc/write_messages.ts";
 import { heldBlocksTable } from "../src/worker/streams/data_service.ts";
 
 type FakeFile = {

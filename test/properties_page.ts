@@ -1,12 +1,16 @@
 /**
- * Renders docs/reference/properties.md from the tables in src/conf.
+ * Renders docs/reference/properties.md from the tables in src/base/conf.
  * @module
  */
-import { isDynamic } from "../src/conf/dynamic_keys.ts";
-import type { KeySpec } from "../src/conf/key_spec.ts";
-import { defaultTextOf, KEY_TABLES } from "../src/conf/keys.ts";
-import { REFUSED_VALUES, standingOf, UNTYPED_PROPERTIES } from "../src/conf/property_support.ts";
-import { REASONS_WITHOUT_EFFECT } from "../src/conf/without_effect.ts";
+import { isDynamic } from "../src/base/conf/dynamic_keys.ts";
+import type { KeySpec } from "../src/base/conf/key_spec.ts";
+import { defaultTextOf, KEY_TABLES } from "../src/base/conf/keys.ts";
+import {
+  REFUSED_VALUES,
+  standingOf,
+  UNTYPED_PROPERTIES,
+} from "../src/base/conf/property_support.ts";
+import { REASONS_WITHOUT_EFFECT } from "../src/base/conf/without_effect.ts";
 
 const INTRODUCTION = `# Properties
 
@@ -21,7 +25,7 @@ reports the nearest known one.
 - Masters hand their \`alluxio.user.*\` properties to clients as defaults, and these are dynamic.
   Those that are marked *Java only*, or not listed, matter only to Alluxio's clients.
 
-This page is generated from \`src/conf\` by \`npm run docs\`.`;
+This page is generated from \`src/base/conf\` by \`npm run docs\`.`;
 
 const WITHOUT_EFFECT = `## Alluxio's properties without effect
 

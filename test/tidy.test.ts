@@ -103,9 +103,13 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 const ENTRY_POINTS =
   /^src\/(main|cli_main|journal_thread_main|hash_thread_main|data_thread_main|library)\.ts$/;
 
+/** These folders only group others, which the rules name without them. */
+const ungrouped = (path: string) =>
+  path.replace(/^src\/(base|network|consensus|front_ends|tools)\//, "src/");
+
 /** The room that a file or folder of src/ belongs to, or null. */
 function roomOf(path: string): string | null {
-  const [, folder = "", subfolder = ""] = path.split("/");
+  const [, folder = "", subfolder = ""] = ungrouped(path).split("/");
   const inner = `${folder}/${subfolder}`;
   return inner in MAY_IMPORT ? inner : folder in MAY_IMPORT ? folder : null;
 }
@@ -151,7 +155,7 @@ function problems({ path, lines }: Source): string[] {
     if (isProse && line.length > COMMENT_COLUMNS_MAX)
       report(at, `wrap comments at ${COMMENT_COLUMNS_MAX} columns`);
     if (/^export \* from/.test(line)) report(at, "import from the file that declares it");
-    if (PURE.test(path) && !isTest && !COMMENT.test(line) && WORLD.test(line))
+    if (PURE.test(ungrouped(path)) && !isTest && !COMMENT.test(line) && WORLD.test(line))
       report(at, "take the world as an argument");
     const target = /from "(\.{1,2}\/[^"]+)"/.exec(line)?.[1];
     if (target === undefined || isTest || isEntry || room === null) continue;

@@ -1,10 +1,10 @@
 /**
- * The web UI's texts for numbers. `src/web_ui` is compiled without Node's types, so its test is here.
+ * The web UI's texts for numbers. `src/front_ends/web_ui` is compiled without Node's types, so its test is here.
  * @module
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { size } from "../src/web_ui/format.ts";
+import { size } from "../src/front_ends/web_ui/format.ts";
 
 test("size() divides by 1024 and names binary units, at every magnitude", () => {
   for (const [power, unit] of ["KiB", "MiB", "GiB", "TiB", "PiB"].entries()) {

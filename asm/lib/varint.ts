@@ -1,5 +1,5 @@
 /**
- * LEB128 varints, as in protobuf and src/common/bytes.ts.
+ * LEB128 varints, as in protobuf and src/base/common/bytes.ts.
  * @module
  */
 

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import { fetchJars, isRunnable, javaToolchain } from "../../test/interop/java_client.ts";
 import { LocalCluster } from "../../test/process/local_cluster.ts";
 import { BUCKET, bucketSettings, Reader } from "../../test/services/cold_data.ts";

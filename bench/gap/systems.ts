@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import type { NodeKind } from "../../src/local/plan.ts";
+import type { NodeKind } from "../../src/tools/local/plan.ts";
 import { LocalCluster } from "../../test/process/local_cluster.ts";
 import { AlluxioCluster } from "../anchors/alluxio_cluster.ts";
 import { type Client, EDGE_TOKEN, javaClient, rockpoolClients, WRITE_TYPE } from "./clients.ts";

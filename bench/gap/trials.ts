@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { loadavg } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { messageOf } from "../../src/common/errors.ts";
+import { messageOf } from "../../src/base/common/errors.ts";
 import type { Client } from "./clients.ts";
 
 export const FAULTS = ["leader-killed", "leader-frozen", "worker-frozen"] as const;

@@ -5,10 +5,10 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
+import { blockIdOf } from "../../src/base/common/ids.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { blockIdOf } from "../../src/common/ids.ts";
-import { BlockMasterClientService } from "../../src/proto/gen/block_master.ts";
-import { MasterChannel } from "../../src/rpc/master_channel.ts";
+import { BlockMasterClientService } from "../../src/network/proto/gen/block_master.ts";
+import { MasterChannel } from "../../src/network/rpc/master_channel.ts";
 
 export const FILE_BLOCKS = 1000;
 const PAUSE_MS = 50;

@@ -5,14 +5,14 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../src/common/errors.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
 import { addressFromWire } from "../../src/master/services/wire_codec.ts";
 import { workerIdOf } from "../../src/master/workers/worker_registry.ts";
-import { BlockMasterWorkerService } from "../../src/proto/gen/block_master.ts";
-import { CommandType } from "../../src/proto/gen/common.ts";
-import { FileSystemMasterWorkerService } from "../../src/proto/gen/file_system_master.ts";
-import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
-import { ENCODED } from "../../src/rpc/service.ts";
+import { BlockMasterWorkerService } from "../../src/network/proto/gen/block_master.ts";
+import { CommandType } from "../../src/network/proto/gen/common.ts";
+import { FileSystemMasterWorkerService } from "../../src/network/proto/gen/file_system_master.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
+import { ENCODED } from "../../src/network/rpc/service.ts";
 import { WorkerCounters } from "../../src/worker/api/worker_api.ts";
 import { workerMetrics } from "../../src/worker/masters/worker_metrics.ts";
 

@@ -4,8 +4,8 @@
  */
 import { createHmac } from "node:crypto";
 import { Agent, request } from "node:http";
-import { canonicalRequest, sha256Hex, signingKey } from "../../src/s3/auth/signature.ts";
-import { parseRequest } from "../../src/s3/request.ts";
+import { canonicalRequest, sha256Hex, signingKey } from "../../src/front_ends/s3/auth/signature.ts";
+import { parseRequest } from "../../src/front_ends/s3/request.ts";
 
 const REGION = "us-east-1";
 const PAYLOAD = "UNSIGNED-PAYLOAD";

@@ -13,9 +13,9 @@ import { testsBelow } from "../test_files.mjs";
 
 const below = (folder, names) => names.split(/\s+/).map((name) => `${folder}/${name}`);
 
-const JOURNAL = below("src", "raft/ journal/");
-const SHARED_JOURNAL = below("src", "ufs_journal/ zookeeper/");
-const JAVA_API = below("src", "proto/ master/services/ worker/streams/");
+const JOURNAL = below("src", "consensus/raft/ consensus/journal/");
+const SHARED_JOURNAL = below("src", "consensus/ufs_journal/ consensus/zookeeper/");
+const JAVA_API = below("src", "network/proto/ master/services/ worker/streams/");
 const BUCKETS = below("src", "ufs/s3/ master/leader/store_ops/ master/leader/sync/");
 const UPGRADES = below("test/process", "mount_upgrade released rolling_upgrade");
 const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
@@ -60,7 +60,8 @@ export const CORE = [
     name: "node-24",
     seconds: 60,
     node: 24,
-    command: "node scripts/unit.mjs src/h2 src/tls src/kernels src/journal/codec src/data_plane",
+    command:
+      "node scripts/unit.mjs src/network/h2 src/network/tls src/base/kernels src/consensus/journal/codec src/data_plane",
   },
   // The files of "upgrades" differ from those of each release, because they gain that release.
   {
@@ -76,7 +77,7 @@ export const ROTATION = [
     name: "command-line",
     seconds: 270,
     files: below("test/process", "cli launcher addressing"),
-    watches: below("src", "shell/ launch/ local/ cli_main"),
+    watches: below("src", "tools/shell/ tools/launch/ tools/local/ cli_main"),
   },
   {
     name: "package",
@@ -95,20 +96,20 @@ export const ROTATION = [
     name: "containers",
     seconds: 300,
     files: [...below("test/process", "csi pods"), "test/hosts/image"],
-    watches: ["deploy/", "src/csi/", "src/fuse/recovery/"],
+    watches: ["deploy/", "src/front_ends/csi/", "src/front_ends/fuse/recovery/"],
   },
   {
     name: "backups",
     seconds: 250,
     files: below("test/process", "backup update"),
-    watches: below("src", "master/backup/ master/model/ kv/"),
+    watches: below("src", "master/backup/ master/model/ base/kv/"),
   },
   {
     name: "damage",
     seconds: 150,
     files: ["test/process/damage"],
     env: THREADS,
-    watches: below("src", "journal/ kv/ worker/store/"),
+    watches: below("src", "consensus/journal/ base/kv/ worker/store/"),
   },
   {
     name: "membership",
@@ -120,16 +121,21 @@ export const ROTATION = [
     name: "hosts",
     seconds: 260,
     files: ["test/hosts/"],
-    watches: below("src", "shell/hosts/ launch/ processes/"),
+    watches: below("src", "tools/shell/hosts/ tools/launch/ tools/processes/"),
   },
   {
     name: "browser",
     seconds: 100,
     files: ["test/browser/"],
-    watches: below("src", "web/ web_ui/"),
+    watches: below("src", "front_ends/web/ front_ends/web_ui/"),
   },
-  { name: "edge", seconds: 260, files: ["test/edge/"], watches: ["src/edge/", "workers-runtime/"] },
-  { name: "h2spec", seconds: 140, files: ["test/interop/h2spec"], watches: ["src/h2/"] },
+  {
+    name: "edge",
+    seconds: 260,
+    files: ["test/edge/"],
+    watches: ["src/front_ends/edge/", "workers-runtime/"],
+  },
+  { name: "h2spec", seconds: 140, files: ["test/interop/h2spec"], watches: ["src/network/h2/"] },
   {
     name: "crowds",
     seconds: 240,
@@ -153,14 +159,14 @@ export const ROTATION = [
     name: "object-headers",
     seconds: 70,
     files: ["test/services/object_headers"],
-    watches: [...BUCKETS, "src/s3/"],
+    watches: [...BUCKETS, "src/front_ends/s3/"],
   },
   {
     name: "write-through",
     seconds: 40,
     files: ["test/services/mount_write_through"],
     env: THREADS,
-    watches: below("src", "fuse/files/ client/write/"),
+    watches: below("src", "front_ends/fuse/files/ client/write/"),
   },
   {
     name: "java-fleet",
@@ -211,12 +217,17 @@ export const ROTATION = [
     watches: SHARED_JOURNAL,
   },
 
-  { name: "s3-cases", seconds: 480, files: ["test/services/versitygw"], watches: ["src/s3/"] },
+  {
+    name: "s3-cases",
+    seconds: 480,
+    files: ["test/services/versitygw"],
+    watches: ["src/front_ends/s3/"],
+  },
   {
     name: "python",
     seconds: 80,
     files: ["test/services/python"],
-    watches: below("src", "s3/ rest/"),
+    watches: below("src", "front_ends/s3/ front_ends/rest/"),
   },
   {
     name: "hadoop-classes",
@@ -234,7 +245,7 @@ export const ROTATION = [
     name: "s3a",
     seconds: 360,
     files: below("test/engines", "s3a_outage s3a_parity s3a_spark"),
-    watches: ["hadoop/", "src/shell/cluster/engine_settings"],
+    watches: ["hadoop/", "src/tools/shell/cluster/engine_settings"],
   },
   { name: "hadoop-shell", seconds: 100, files: ["test/interop/hadoop_shell"], watches: JAVA_API },
   { name: "spark", seconds: 450, files: ["test/engines/spark"], watches: JAVA_API },
@@ -242,7 +253,7 @@ export const ROTATION = [
     name: "spark-secured",
     seconds: 200,
     files: ["test/engines/spark_secured"],
-    watches: ["hadoop/", "src/tls/", "src/rpc/"],
+    watches: ["hadoop/", "src/network/tls/", "src/network/rpc/"],
   },
   { name: "hive", seconds: 250, files: ["test/engines/hive"], watches: JAVA_API },
   { name: "flink", seconds: 200, files: ["test/engines/flink"], watches: JAVA_API },
@@ -258,14 +269,20 @@ export const ROTATION = [
     name: "conformance",
     seconds: 60,
     command: "npm run conformance",
-    watches: ["src/raft/", "test/conformance/"],
+    watches: ["src/consensus/raft/", "test/conformance/"],
   },
   {
     name: "fuzzers",
     seconds: 120,
     command: "node scripts/fuzz.mjs --executions 400000",
     node: 24,
-    watches: [...below("src", "journal/ master/model/ h2/ proto/ edge/"), "test/fuzz/"],
+    watches: [
+      ...below(
+        "src",
+        "consensus/journal/ master/model/ network/h2/ network/proto/ front_ends/edge/",
+      ),
+      "test/fuzz/",
+    ],
   },
   {
     name: "raft-simulator",
@@ -297,7 +314,7 @@ export const ROTATION = [
     name: "network-faults",
     seconds: 180,
     command: "npm run chaos -- --network --short",
-    watches: [...JOURNAL, "src/rpc/", "test/network/"],
+    watches: [...JOURNAL, "src/network/rpc/", "test/network/"],
   },
 ];
 

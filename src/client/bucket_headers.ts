@@ -3,12 +3,12 @@
  * asked, since it has seen them when it fetched that block.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { blockIdOf, containerIdOf, type InodeId } from "../common/ids.ts";
-import type { ObjectHeaders } from "../common/object_headers.ts";
-import { byOwnership } from "../common/placement.ts";
-import { type StoredFileInit, StoredHeaders } from "../proto/gen/rockpool_internal.ts";
-import type { MethodShape } from "../rpc/service.ts";
+import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import { blockIdOf, containerIdOf, type InodeId } from "../base/common/ids.ts";
+import type { ObjectHeaders } from "../base/common/object_headers.ts";
+import { byOwnership } from "../base/common/placement.ts";
+import { type StoredFileInit, StoredHeaders } from "../network/proto/gen/rockpool_internal.ts";
+import type { MethodShape } from "../network/rpc/service.ts";
 import type { ClientContext } from "./context.ts";
 import type { FileStatus } from "./file_status.ts";
 import { ufsOptions } from "./read/block_read.ts";

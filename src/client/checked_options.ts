@@ -3,7 +3,7 @@
  * something else than was meant.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import { WRITE_TYPES } from "./file_status.ts";
 
 /** Names of options that are true or false. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../common/errors.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import { MODE } from "../conf/key_spec.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import { MODE } from "../base/conf/key_spec.ts";
 import { ClusterDefaults, propertiesAt, typedDefaults } from "./cluster_defaults.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { MasterDefaults } from "./master_options.ts";

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { ignoring } from "../common/errors.ts";
-import { parseDurationMs, parseSizeBytes } from "../common/units.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { abortable, throwIfAborted } from "../world/waiting.ts";
+import { ignoring } from "../base/common/errors.ts";
+import { parseDurationMs, parseSizeBytes } from "../base/common/units.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { abortable, throwIfAborted } from "../base/world/waiting.ts";
 import { READ_TYPES, WRITE_TYPES } from "./file_status.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { MasterDefaults, Properties } from "./master_options.ts";

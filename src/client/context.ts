@@ -2,14 +2,14 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
-import type { WorkerNetAddress } from "../common/file_facts.ts";
-import { preferHealthy } from "../common/worker_faults.ts";
-import { Ejections } from "../rpc/ejections.ts";
-import type { RetryListener } from "../rpc/master_channel.ts";
-import type { WorkerLiveness } from "../rpc/worker_liveness.ts";
-import type { Semaphores } from "../world/concurrency.ts";
-import type { Random } from "../world/ports.ts";
-import { throwIfAborted } from "../world/waiting.ts";
+import type { WorkerNetAddress } from "../base/common/file_facts.ts";
+import { preferHealthy } from "../base/common/worker_faults.ts";
+import type { Semaphores } from "../base/world/concurrency.ts";
+import type { Random } from "../base/world/ports.ts";
+import { throwIfAborted } from "../base/world/waiting.ts";
+import { Ejections } from "../network/rpc/ejections.ts";
+import type { RetryListener } from "../network/rpc/master_channel.ts";
+import type { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, Patience } from "./options.ts";

@@ -3,21 +3,21 @@
  * @module
  */
 
-import type { PersistenceState, WorkerNetAddress } from "../common/file_facts.ts";
-import { storedRevisionIn } from "../common/revisions.ts";
-import { ejectionFromWire } from "../common/worker_faults.ts";
-import type { WorkerInfo } from "../proto/gen/block_master.ts";
+import type { PersistenceState, WorkerNetAddress } from "../base/common/file_facts.ts";
+import { storedRevisionIn } from "../base/common/revisions.ts";
+import { ejectionFromWire } from "../base/common/worker_faults.ts";
+import type { WorkerInfo } from "../network/proto/gen/block_master.ts";
 import type {
   NetAddress,
   WorkerNetAddress as WireAddress,
   BlockInfo as WireBlockInfo,
   BlockLocation as WireBlockLocation,
-} from "../proto/gen/common.ts";
-import { TtlAction as WireTtlAction } from "../proto/gen/common.ts";
-import type { FileInfo, MountPointInfo } from "../proto/gen/file_system_master.ts";
-import type { MasterInfo } from "../proto/gen/meta_master.ts";
-import { aclFromWire, defaultAclFromWire } from "../rpc/wire_acl.ts";
-import { posixFromWire } from "../rpc/wire_posix.ts";
+} from "../network/proto/gen/common.ts";
+import { TtlAction as WireTtlAction } from "../network/proto/gen/common.ts";
+import type { FileInfo, MountPointInfo } from "../network/proto/gen/file_system_master.ts";
+import type { MasterInfo } from "../network/proto/gen/meta_master.ts";
+import { aclFromWire, defaultAclFromWire } from "../network/rpc/wire_acl.ts";
+import { posixFromWire } from "../network/rpc/wire_posix.ts";
 import type {
   BlockLocation,
   ClusterInfo,

@@ -8,9 +8,9 @@ import type {
   TtlAction as MasterTtlAction,
   MountPointFacts,
   WorkerNetAddress,
-} from "../common/file_facts.ts";
-import type { PosixFacts } from "../common/posix.ts";
-import type { FaultCause } from "../common/worker_faults.ts";
+} from "../base/common/file_facts.ts";
+import type { PosixFacts } from "../base/common/posix.ts";
+import type { FaultCause } from "../base/common/worker_faults.ts";
 
 export type TtlAction = MasterTtlAction;
 

@@ -6,8 +6,8 @@ import { finished, pipeline } from "node:stream/promises";
 import { after, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { READS_MAX, SMALL_FILES_MAX } from "../common/limits.ts";
+import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import { READS_MAX, SMALL_FILES_MAX } from "../base/common/limits.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 import type { FileOutStream } from "./write/file_out_stream.ts";
 

@@ -16,18 +16,18 @@
 
 import { hostname, userInfo } from "node:os";
 import type { Readable } from "node:stream";
-import { SSE_S3 } from "../common/encryption.ts";
-import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
-import type { WorkerNetAddress } from "../common/file_facts.ts";
-import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
-import { parsePath } from "../common/path.ts";
-import { byOwnership } from "../common/placement.ts";
+import { SSE_S3 } from "../base/common/encryption.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import type { WorkerNetAddress } from "../base/common/file_facts.ts";
+import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../base/common/limits.ts";
+import { parsePath } from "../base/common/path.ts";
+import { byOwnership } from "../base/common/placement.ts";
+import { Semaphore, Semaphores } from "../base/world/concurrency.ts";
+import { nodeWorld } from "../base/world/node_world.ts";
+import { settlesWithin, throwIfAborted } from "../base/world/waiting.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
-import type { Credentials } from "../rpc/channel.ts";
-import { WorkerLiveness } from "../rpc/worker_liveness.ts";
-import { Semaphore, Semaphores } from "../world/concurrency.ts";
-import { nodeWorld } from "../world/node_world.ts";
-import { settlesWithin, throwIfAborted } from "../world/waiting.ts";
+import type { Credentials } from "../network/rpc/channel.ts";
+import { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
 import { ClusterAdmin } from "./admin/cluster_admin.ts";
 import { LoadJobs } from "./admin/load_jobs.ts";
 import { LoginTokens } from "./admin/login_tokens.ts";
@@ -84,11 +84,11 @@ import { openForWriting } from "./write/open_for_writing.ts";
 import { ReplayMemory } from "./write/replay_memory.ts";
 import type { LeaseOptions } from "./write/small_files.ts";
 
-export type { AclEntry } from "../common/acl.ts";
+export type { AclEntry } from "../base/common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
-export { isRockpoolError, RockpoolError } from "../common/errors.ts";
-export type { FileType, Instant, PosixAttributes } from "../common/posix.ts";
-export type { MasterInquiry } from "../rpc/master_channel.ts";
+export { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+export type { FileType, Instant, PosixAttributes } from "../base/common/posix.ts";
+export type { MasterInquiry } from "../network/rpc/master_channel.ts";
 export type { Content, Patch } from "./edit/change.ts";
 export type { Edited, EditOptions } from "./edit/file_edit.ts";
 export type {

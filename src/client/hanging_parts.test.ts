@@ -3,7 +3,7 @@ import { finished } from "node:stream/promises";
 import { test } from "node:test";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
 import { TcpProxy } from "../../test/fakes/proxy.ts";
-import { READS_MAX } from "../common/limits.ts";
+import { READS_MAX } from "../base/common/limits.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 
 async function withCluster(

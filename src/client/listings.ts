@@ -2,13 +2,13 @@
  * Lists directories: in one stream of messages, or in pages that are fetched as they are read.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
-import { replacedWhileListed } from "../common/listing_error.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { replacedWhileListed } from "../base/common/listing_error.ts";
 import {
   FileSystemMasterClientService,
   type ListStatusPOptionsInit,
   LoadMetadataPType,
-} from "../proto/gen/file_system_master.ts";
+} from "../network/proto/gen/file_system_master.ts";
 import { fileStatusOf } from "./decode.ts";
 import type { FileStatus } from "./file_status.ts";
 import type { ListOptions, ListPagesOptions } from "./options.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 import type { MasterPort, WorkerPort } from "./ports.ts";
 

@@ -7,14 +7,14 @@
  */
 
 import { randomUUID } from "node:crypto";
-import type { AclAction, AclEntry } from "../common/acl.ts";
-import { RockpoolError } from "../common/errors.ts";
-import { orNull } from "../common/or_null.ts";
-import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../common/revisions.ts";
-import { parseStagingPath } from "../common/staging.ts";
-import type { NodeConfiguration } from "../conf/consistency.ts";
-import { BlockMasterClientService } from "../proto/gen/block_master.ts";
-import { TtlAction as WireTtlAction } from "../proto/gen/common.ts";
+import type { AclAction, AclEntry } from "../base/common/acl.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { orNull } from "../base/common/or_null.ts";
+import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../base/common/revisions.ts";
+import { parseStagingPath } from "../base/common/staging.ts";
+import type { NodeConfiguration } from "../base/conf/consistency.ts";
+import { BlockMasterClientService } from "../network/proto/gen/block_master.ts";
+import { TtlAction as WireTtlAction } from "../network/proto/gen/common.ts";
 import {
   type FileInfo,
   FileSystemMasterClientService,
@@ -24,16 +24,16 @@ import {
   SetAclAction,
   type SetAttributePOptionsInit,
   WritePType,
-} from "../proto/gen/file_system_master.ts";
-import { XAttrUpdateStrategy } from "../proto/gen/journal_file.ts";
+} from "../network/proto/gen/file_system_master.ts";
+import { XAttrUpdateStrategy } from "../network/proto/gen/journal_file.ts";
 import {
   MetaMasterClientService,
   MetaMasterConfigurationService,
-} from "../proto/gen/meta_master.ts";
-import { ConfigurationAdmin, WorkerOutliers } from "../proto/gen/rockpool_internal.ts";
-import type { MethodShape } from "../rpc/service.ts";
-import { aclEntryToWire } from "../rpc/wire_acl.ts";
-import { bitsToWire, modeToWire } from "../rpc/wire_mode.ts";
+} from "../network/proto/gen/meta_master.ts";
+import { ConfigurationAdmin, WorkerOutliers } from "../network/proto/gen/rockpool_internal.ts";
+import type { MethodShape } from "../network/rpc/service.ts";
+import { aclEntryToWire } from "../network/rpc/wire_acl.ts";
+import { bitsToWire, modeToWire } from "../network/rpc/wire_mode.ts";
 import {
   blockLocationsOf,
   clusterInfoOf,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NewAttributes } from "../common/posix.ts";
+import type { NewAttributes } from "../base/common/posix.ts";
 import type { FileStatus, TtlAction, WriteType, Xattr } from "./file_status.ts";
 import type { Guard } from "./session/guard.ts";
 

@@ -2,8 +2,8 @@
  * Options of the client's methods. All are optional.
  * @module
  */
-import type { ServerEncryption } from "../common/encryption.ts";
-import type { MasterInquiry, RetryListener } from "../rpc/master_channel.ts";
+import type { ServerEncryption } from "../base/common/encryption.ts";
+import type { MasterInquiry, RetryListener } from "../network/rpc/master_channel.ts";
 import type { PropertyReader } from "./connection/authority.ts";
 import type { LoadMetadata, ReadType, TtlAction, WriteType, Xattr } from "./file_status.ts";
 import type { IfUnchanged, WaitsForStore } from "./master_options.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { WorkerNetAddress } from "../common/file_facts.ts";
-import type { BidiCall } from "../rpc/channel.ts";
-import type { MethodShape } from "../rpc/service.ts";
+import type { WorkerNetAddress } from "../base/common/file_facts.ts";
+import type { BidiCall } from "../network/rpc/channel.ts";
+import type { MethodShape } from "../network/rpc/service.ts";
 
 /** Calls to the leading master. They wait during a change of leader. */
 export interface MasterPort {

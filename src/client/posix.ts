@@ -5,12 +5,12 @@
  * PERMISSION_DENIED with the reason NOT_PERMITTED stands for EPERM, and without it for EACCES.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { parsePath } from "../common/path.ts";
-import type { FileType, PosixAttributes, SpecialType } from "../common/posix.ts";
-import { WritePType } from "../proto/gen/file_system_master.ts";
-import { type PosixResponse, Posix as Service } from "../proto/gen/posix.ts";
-import { typeToWire } from "../rpc/wire_posix.ts";
+import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import { parsePath } from "../base/common/path.ts";
+import type { FileType, PosixAttributes, SpecialType } from "../base/common/posix.ts";
+import { WritePType } from "../network/proto/gen/file_system_master.ts";
+import { type PosixResponse, Posix as Service } from "../network/proto/gen/posix.ts";
+import { typeToWire } from "../network/rpc/wire_posix.ts";
 import type { Defaults } from "./built_in.ts";
 import { checked } from "./checked_options.ts";
 import { signalOf } from "./context.ts";

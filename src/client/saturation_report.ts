@@ -3,9 +3,10 @@
  * blocks, so the report has the name of a client that suffers from them.
  * @module
  */
-import { MetricType } from "../proto/gen/common.ts";
-import { MetricsMasterClientService } from "../proto/gen/metric_master.ts";
-import { SATURATED_THREADS } from "../telemetry/activity_report.ts";
+
+import { SATURATED_THREADS } from "../base/telemetry/activity_report.ts";
+import { MetricType } from "../network/proto/gen/common.ts";
+import { MetricsMasterClientService } from "../network/proto/gen/metric_master.ts";
 import type { MasterPort } from "./ports.ts";
 
 export class SaturationReport {

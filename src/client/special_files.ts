@@ -3,7 +3,7 @@
  * that lead to no readable file. Commands on trees must not fail at them.
  * @module
  */
-import { ignoring } from "../common/errors.ts";
+import { ignoring } from "../base/common/errors.ts";
 import type { FileStatus } from "./file_status.ts";
 import type { FileSystem } from "./file_system.ts";
 

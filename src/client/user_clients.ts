@@ -2,7 +2,7 @@
  * Clients of the cluster, one for each user that a gateway acts for.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import type { FileSystem } from "./file_system.ts";
 
 /** Users with requests at the same time; each has connections of its own. */

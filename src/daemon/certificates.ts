@@ -2,10 +2,10 @@
  * What a daemon says of its certificates: before it starts, and when they end soon.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
-import { certificatesIn } from "../tls/certificates.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { dialTls, SecurityKeys } from "../base/conf/security_keys.ts";
+import { certificatesIn } from "../network/tls/certificates.ts";
 import type { DaemonContext } from "./daemon.ts";
 
 const DAY_MS = 24 * 3_600_000;

@@ -3,18 +3,18 @@
  * @module
  */
 import { hostname, userInfo } from "node:os";
-import { EXIT, messageOf } from "../common/errors.ts";
-import { InvariantError } from "../common/invariant.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import type { LiveConfiguration } from "../conf/live.ts";
-import { dialTls } from "../conf/security_keys.ts";
-import type { Credentials } from "../rpc/channel.ts";
-import type { ImpersonationRule } from "../rpc/sasl.ts";
-import type { LevelControl } from "../telemetry/logger.ts";
-import type { Telemetry } from "../telemetry/telemetry.ts";
-import { loopbackProblem, visibleAddress } from "../world/addresses.ts";
-import type { World } from "../world/ports.ts";
+import { EXIT, messageOf } from "../base/common/errors.ts";
+import { InvariantError } from "../base/common/invariant.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import type { LiveConfiguration } from "../base/conf/live.ts";
+import { dialTls } from "../base/conf/security_keys.ts";
+import type { LevelControl } from "../base/telemetry/logger.ts";
+import type { Telemetry } from "../base/telemetry/telemetry.ts";
+import { loopbackProblem, visibleAddress } from "../base/world/addresses.ts";
+import type { World } from "../base/world/ports.ts";
+import type { Credentials } from "../network/rpc/channel.ts";
+import type { ImpersonationRule } from "../network/rpc/sasl.ts";
 
 export type DaemonContext = {
   /** The configuration at the start. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cpuQuota } from "../world/cpu_quota.ts";
+import { cpuQuota } from "../base/world/cpu_quota.ts";
 import { defaultThreadCount, saturatedThreads } from "./data_plane.ts";
 
 test("small hosts and containers get no data threads", () => {

@@ -3,14 +3,14 @@
  * @module
  */
 import { availableParallelism, totalmem } from "node:os";
-import { EXIT } from "../common/errors.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { WorkerKeys } from "../conf/worker_keys.ts";
+import { EXIT } from "../base/common/errors.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { WorkerKeys } from "../base/conf/worker_keys.ts";
+import type { Metrics } from "../base/telemetry/metrics.ts";
+import { cpuQuota } from "../base/world/cpu_quota.ts";
 import { CLIENT_BUDGET_BYTES, openDataPlane, useDataPlane } from "../data_plane/current_plane.ts";
 import type { DataPlane } from "../data_plane/data_plane.ts";
-import type { Metrics } from "../telemetry/metrics.ts";
-import { cpuQuota } from "../world/cpu_quota.ts";
 import type { DaemonContext } from "./daemon.ts";
 
 const MiB = 1024 * 1024;

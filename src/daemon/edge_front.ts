@@ -3,20 +3,20 @@
  * reader, the HTTP routes, and the link to the leader.
  * @module
  */
-import { EdgeKeys } from "../conf/edge_keys.ts";
-import { dialTls } from "../conf/security_keys.ts";
+import { EdgeKeys } from "../base/conf/edge_keys.ts";
+import { dialTls } from "../base/conf/security_keys.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
-import { ClusterReader, type LocalBlocks } from "../edge/cluster_reader.ts";
-import { ForwardedCalls } from "../edge/forwarded_calls.ts";
-import type { Crc } from "../edge/frame.ts";
-import type { GatewayOptions } from "../edge/gateway.ts";
-import { edgeRoutes } from "../edge/http_routes.ts";
-import { LeaderLink, type LinkOptions } from "../edge/leader_link.ts";
-import { MemoryBudget } from "../edge/memory_budget.ts";
-import type { EdgeCounters, EdgeGatewayEvent } from "../edge/ports.ts";
-import { edgeRefusal } from "../edge/refusal.ts";
-import type { CallTarget } from "../edge/single_calls.ts";
-import type { WebHandler } from "../web/server.ts";
+import { ClusterReader, type LocalBlocks } from "../front_ends/edge/cluster_reader.ts";
+import { ForwardedCalls } from "../front_ends/edge/forwarded_calls.ts";
+import type { Crc } from "../front_ends/edge/frame.ts";
+import type { GatewayOptions } from "../front_ends/edge/gateway.ts";
+import { edgeRoutes } from "../front_ends/edge/http_routes.ts";
+import { LeaderLink, type LinkOptions } from "../front_ends/edge/leader_link.ts";
+import { MemoryBudget } from "../front_ends/edge/memory_budget.ts";
+import type { EdgeCounters, EdgeGatewayEvent } from "../front_ends/edge/ports.ts";
+import { edgeRefusal } from "../front_ends/edge/refusal.ts";
+import type { CallTarget } from "../front_ends/edge/single_calls.ts";
+import type { WebHandler } from "../front_ends/web/server.ts";
 import type { DaemonContext } from "./daemon.ts";
 import { LazyClient } from "./process_web.ts";
 

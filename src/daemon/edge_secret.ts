@@ -3,11 +3,11 @@
  * @module
  */
 
-import { decodeText } from "../common/decode_text.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { EdgeKeys } from "../conf/edge_keys.ts";
-import { secretOf } from "../edge/tokens.ts";
-import { WatchedFile } from "../world/watched_file.ts";
+import { decodeText } from "../base/common/decode_text.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { EdgeKeys } from "../base/conf/edge_keys.ts";
+import { WatchedFile } from "../base/world/watched_file.ts";
+import { secretOf } from "../front_ends/edge/tokens.ts";
 
 /** The secret of the cluster for signed URLs; null when there is none. */
 export function edgeSecret(configuration: Configuration): (() => Uint8Array) | null {

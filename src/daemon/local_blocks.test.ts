@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { isRockpoolError } from "../common/errors.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
-import { pageCountOf } from "../kernels/block_kernel.ts";
-import { openKernels } from "../kernels/load.ts";
+import { isRockpoolError } from "../base/common/errors.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
+import { pageCountOf } from "../base/kernels/block_kernel.ts";
+import { openKernels } from "../base/kernels/load.ts";
 import { encodePageChecksums } from "../worker/store/page_checksums.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 

@@ -6,14 +6,14 @@
 import { readSync } from "node:fs";
 import { type FileHandle, open, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { messageOf, RockpoolError } from "../base/common/errors.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
+import { pageCountOf } from "../base/kernels/block_kernel.ts";
+import { copyOf } from "../base/kernels/copy_bytes.ts";
 import type { LocalBlockPort, LocalRange } from "../client/ports.ts";
-import { messageOf, RockpoolError } from "../common/errors.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Payload } from "../data_plane/payload.ts";
 import type { Task } from "../data_plane/thread_protocol.ts";
-import { pageCountOf } from "../kernels/block_kernel.ts";
-import { copyOf } from "../kernels/copy_bytes.ts";
 import {
   decodePageChecksums,
   firstDamagedPage,

@@ -7,24 +7,26 @@
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { fileURLToPath } from "node:url";
+import { EXIT, RockpoolError } from "../base/common/errors.ts";
+import { TIMER_MS_MAX } from "../base/common/limits.ts";
+import { type Path, parsePath } from "../base/common/path.ts";
+import { masterRpcAddresses } from "../base/conf/cluster.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { formatHostPort } from "../base/conf/key_spec.ts";
+import { isMountReadOnly, MountKeys } from "../base/conf/mount_keys.ts";
+import { dialTls } from "../base/conf/security_keys.ts";
+import { UserKeys } from "../base/conf/user_keys.ts";
+import { nodeWorld } from "../base/world/node_world.ts";
+import { orTimeout, poll } from "../base/world/waiting.ts";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
-import { EXIT, RockpoolError } from "../common/errors.ts";
-import { TIMER_MS_MAX } from "../common/limits.ts";
-import { type Path, parsePath } from "../common/path.ts";
-import { masterRpcAddresses } from "../conf/cluster.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { formatHostPort } from "../conf/key_spec.ts";
-import { isMountReadOnly, MountKeys } from "../conf/mount_keys.ts";
-import { dialTls } from "../conf/security_keys.ts";
-import { UserKeys } from "../conf/user_keys.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { releaseAll } from "../data_plane/payload.ts";
-import { Spool } from "../fuse/files/scratch.ts";
-import { Accounts } from "../fuse/host/accounts.ts";
-import { FuseDevice, type RequestHandler } from "../fuse/kernel/device.ts";
-import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
+import { Spool } from "../front_ends/fuse/files/scratch.ts";
+import { Accounts } from "../front_ends/fuse/host/accounts.ts";
+import { FuseDevice, type RequestHandler } from "../front_ends/fuse/kernel/device.ts";
+import { DESCRIPTOR_VARIABLE } from "../front_ends/fuse/kernel/fusermount.ts";
 import {
   abort,
   detach,
@@ -34,15 +36,17 @@ import {
   readFurtherAhead,
   realFolder,
   unmount,
-} from "../fuse/kernel/mount_point.ts";
-import { type MountEvent, MountedFiles, type MountParts } from "../fuse/mounted_files.ts";
-import { Profiler } from "../fuse/profile/profiler.ts";
-import { Recovery } from "../fuse/recovery/recovery.ts";
-import { ONLY, type SavedState } from "../fuse/recovery/rows.ts";
-import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
-import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
-import { nodeWorld } from "../world/node_world.ts";
-import { orTimeout, poll } from "../world/waiting.ts";
+} from "../front_ends/fuse/kernel/mount_point.ts";
+import {
+  type MountEvent,
+  MountedFiles,
+  type MountParts,
+} from "../front_ends/fuse/mounted_files.ts";
+import { Profiler } from "../front_ends/fuse/profile/profiler.ts";
+import { Recovery } from "../front_ends/fuse/recovery/recovery.ts";
+import { ONLY, type SavedState } from "../front_ends/fuse/recovery/rows.ts";
+import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../front_ends/fuse/recovery/state_folder.ts";
+import { type NeededLogin, neededLogin } from "../tools/shell/core/credentials.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import { endHard } from "./process_end.ts";

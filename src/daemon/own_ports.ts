@@ -3,8 +3,8 @@
  * port is taken after this check, listening on it still fails.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
-import { describeTaken, isPortFree } from "../processes/ports.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { describeTaken, isPortFree } from "../tools/processes/ports.ts";
 
 export type OwnPort = {
   /** Purpose of the port, such as "RPC". */

@@ -5,7 +5,7 @@
  */
 import { createHook } from "node:async_hooks";
 import { spawn } from "node:child_process";
-import { sleep } from "../world/waiting.ts";
+import { sleep } from "../base/world/waiting.ts";
 
 /** Time for calls to file systems that are under way. A busy disk takes seconds for a sync. */
 const CALLS_MS = 5000;

@@ -5,19 +5,19 @@
  */
 import { readlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { masterRpcAddresses, masterWebAddresses } from "../base/conf/cluster.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { formatHostPort, type KeySpec } from "../base/conf/key_spec.ts";
+import { dialTls } from "../base/conf/security_keys.ts";
+import { UserKeys } from "../base/conf/user_keys.ts";
+import { machineNames } from "../base/world/machine_names.ts";
+import { nodeWorld } from "../base/world/node_world.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { ConnectOptions } from "../client/options.ts";
-import { masterRpcAddresses, masterWebAddresses } from "../conf/cluster.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { formatHostPort, type KeySpec } from "../conf/key_spec.ts";
-import { dialTls } from "../conf/security_keys.ts";
-import { UserKeys } from "../conf/user_keys.ts";
-import { LogFiles } from "../web/log_files.ts";
-import type { CommonSource } from "../web/sources.ts";
-import { StaticFiles } from "../web/static_files.ts";
-import { machineNames } from "../world/machine_names.ts";
-import { nodeWorld } from "../world/node_world.ts";
+import { LogFiles } from "../front_ends/web/log_files.ts";
+import type { CommonSource } from "../front_ends/web/sources.ts";
+import { StaticFiles } from "../front_ends/web/static_files.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";
 

@@ -3,18 +3,18 @@
  * requests name no user, so all of them have the rights of one.
  * @module
  */
-import { CommonKeys } from "../conf/common_keys.ts";
-import { RestKeys } from "../conf/rest_keys.ts";
-import { S3Keys } from "../conf/s3_keys.ts";
-import { serverTls } from "../conf/security_keys.ts";
-import { isRestPath, PathsApi } from "../rest/paths_api.ts";
-import { PythonApi } from "../rest/python_api.ts";
-import { StorePaths } from "../rest/store_paths.ts";
-import { OpenStreams } from "../rest/streams.ts";
-import type { OtherPages } from "../s3/gateway.ts";
-import { hostOf, isForeign } from "../web/guard.ts";
-import { answer, plainText, startWebServer, type WebHandler } from "../web/server.ts";
-import { machineNames } from "../world/machine_names.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import { RestKeys } from "../base/conf/rest_keys.ts";
+import { S3Keys } from "../base/conf/s3_keys.ts";
+import { serverTls } from "../base/conf/security_keys.ts";
+import { machineNames } from "../base/world/machine_names.ts";
+import { isRestPath, PathsApi } from "../front_ends/rest/paths_api.ts";
+import { PythonApi } from "../front_ends/rest/python_api.ts";
+import { StorePaths } from "../front_ends/rest/store_paths.ts";
+import { OpenStreams } from "../front_ends/rest/streams.ts";
+import type { OtherPages } from "../front_ends/s3/gateway.ts";
+import { hostOf, isForeign } from "../front_ends/web/guard.ts";
+import { answer, plainText, startWebServer, type WebHandler } from "../front_ends/web/server.ts";
 import type { DaemonContext } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import type { OwnPort } from "./own_ports.ts";

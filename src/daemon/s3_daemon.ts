@@ -3,9 +3,9 @@
  * without a worker.
  * @module
  */
-import { S3Keys } from "../conf/s3_keys.ts";
-import type { OtherPages } from "../s3/gateway.ts";
-import { answer, json } from "../web/server.ts";
+import { S3Keys } from "../base/conf/s3_keys.ts";
+import type { OtherPages } from "../front_ends/s3/gateway.ts";
+import { answer, json } from "../front_ends/web/server.ts";
 import type { Daemon, DaemonContext } from "./daemon.ts";
 import { requireOwnPorts } from "./own_ports.ts";
 import { type RestService, restPorts, startRest } from "./rest_service.ts";

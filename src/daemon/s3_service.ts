@@ -5,18 +5,18 @@
  */
 
 import { statSync } from "node:fs";
+import { RockpoolError } from "../base/common/errors.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { requireSafe } from "../base/conf/property_support.ts";
+import { S3Keys } from "../base/conf/s3_keys.ts";
+import { serverTls } from "../base/conf/security_keys.ts";
+import { UserKeys } from "../base/conf/user_keys.ts";
+import { WatchedFile } from "../base/world/watched_file.ts";
 import type { ConnectOptions } from "../client/options.ts";
 import { UserClients } from "../client/user_clients.ts";
-import { RockpoolError } from "../common/errors.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { requireSafe } from "../conf/property_support.ts";
-import { S3Keys } from "../conf/s3_keys.ts";
-import { serverTls } from "../conf/security_keys.ts";
-import { UserKeys } from "../conf/user_keys.ts";
-import { isOpenToOthers, type KeyTable, parseKeys } from "../s3/auth/keys.ts";
-import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
-import { WatchedFile } from "../world/watched_file.ts";
+import { isOpenToOthers, type KeyTable, parseKeys } from "../front_ends/s3/auth/keys.ts";
+import type { OtherPages, S3GatewayEvent } from "../front_ends/s3/gateway.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import type { OwnPort } from "./own_ports.ts";
@@ -79,8 +79,8 @@ export async function startS3(
 ): Promise<S3Service> {
   requireSafe(configuration, "s3");
   // Imported on demand: most workers do not serve S3.
-  const { S3Gateway } = await import("../s3/gateway.ts");
-  const { HashThread } = await import("../s3/hash_thread.ts");
+  const { S3Gateway } = await import("../front_ends/s3/gateway.ts");
+  const { HashThread } = await import("../front_ends/s3/hash_thread.ts");
   const hashThread = new HashThread(new URL("hash_thread.js", scriptFolder));
   const keys = keysOf(configuration);
   const anonymousUser = configuration.get(S3Keys.s3AnonymousUser);

@@ -3,10 +3,10 @@
  * directory if the configuration names one.
  * @module
  */
-import { CommonKeys } from "../conf/common_keys.ts";
-import { LdapKeys } from "../conf/ldap_keys.ts";
-import { LdapDirectory } from "../ldap/directory.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import { LdapKeys } from "../base/conf/ldap_keys.ts";
 import { askSystem, OsGroupMapping } from "../master/namespace/groups.ts";
+import { LdapDirectory } from "../network/ldap/directory.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 
 type Context = Pick<DaemonContext, "configuration" | "telemetry" | "world">;

@@ -5,11 +5,14 @@
 
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
-import { isRockpoolError } from "../common/errors.ts";
-import { CommonKeys } from "../conf/common_keys.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { EdgeKeys } from "../conf/edge_keys.ts";
-import { areLoginsRequired, SecurityKeys } from "../conf/security_keys.ts";
+import { isRockpoolError } from "../base/common/errors.ts";
+import { CommonKeys } from "../base/conf/common_keys.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { EdgeKeys } from "../base/conf/edge_keys.ts";
+import { areLoginsRequired, SecurityKeys } from "../base/conf/security_keys.ts";
+import { loginTokenHash } from "../base/world/login_token.ts";
+import { sleep } from "../base/world/waiting.ts";
+import { WatchedFile } from "../base/world/watched_file.ts";
 import {
   type Bearer,
   identify,
@@ -17,14 +20,16 @@ import {
   parseTokens,
   type TokenRules,
   type TokenTable,
-} from "../edge/tokens.ts";
+} from "../front_ends/edge/tokens.ts";
+import {
+  type LoginRules,
+  type PasswordLogin,
+  type WebUser,
+  withLogin,
+} from "../front_ends/web/login.ts";
+import type { WebHandler } from "../front_ends/web/server.ts";
 import type { LoginTokens } from "../master/leader/login_tokens.ts";
-import type { PasswordCheck, SaslOptions } from "../rpc/sasl.ts";
-import { type LoginRules, type PasswordLogin, type WebUser, withLogin } from "../web/login.ts";
-import type { WebHandler } from "../web/server.ts";
-import { loginTokenHash } from "../world/login_token.ts";
-import { sleep } from "../world/waiting.ts";
-import { WatchedFile } from "../world/watched_file.ts";
+import type { PasswordCheck, SaslOptions } from "../network/rpc/sasl.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { edgeSecret } from "./edge_secret.ts";
 import type { LazyClient } from "./process_web.ts";

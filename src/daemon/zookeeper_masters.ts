@@ -4,17 +4,17 @@
  */
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
-import { RockpoolError } from "../common/errors.ts";
-import type { Configuration } from "../conf/configuration.ts";
-import { formatHostPort, type HostPort, parseHostPort } from "../conf/key_spec.ts";
-import { MasterKeys } from "../conf/master_keys.ts";
-import { ZooKeeperKeys } from "../conf/zookeeper_keys.ts";
-import type { Elector } from "../ufs_journal/elector.ts";
-import { bootId } from "../world/boot_id.ts";
-import type { World } from "../world/ports.ts";
-import type { JournalMark } from "../zookeeper/journal_mark.ts";
-import { type ElectionEvent, LeaderElection } from "../zookeeper/leader_election.ts";
-import { inquireMasters, MasterAddressWatch } from "../zookeeper/master_inquiry.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import type { Configuration } from "../base/conf/configuration.ts";
+import { formatHostPort, type HostPort, parseHostPort } from "../base/conf/key_spec.ts";
+import { MasterKeys } from "../base/conf/master_keys.ts";
+import { ZooKeeperKeys } from "../base/conf/zookeeper_keys.ts";
+import { bootId } from "../base/world/boot_id.ts";
+import type { World } from "../base/world/ports.ts";
+import type { Elector } from "../consensus/ufs_journal/elector.ts";
+import type { JournalMark } from "../consensus/zookeeper/journal_mark.ts";
+import { type ElectionEvent, LeaderElection } from "../consensus/zookeeper/leader_election.ts";
+import { inquireMasters, MasterAddressWatch } from "../consensus/zookeeper/master_inquiry.ts";
 
 /** Time limit for the search for running masters before formatting. */
 const STANDING_MS = 5000;

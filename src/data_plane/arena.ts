@@ -9,8 +9,8 @@
  * is used again and again, and the system never has to provide the rest.
  * @module
  */
-import { invariant } from "../common/invariant.ts";
-import { PAGE_BYTES } from "../common/limits.ts";
+import { invariant } from "../base/common/invariant.ts";
+import { PAGE_BYTES } from "../base/common/limits.ts";
 
 export const UNIT_BYTES = PAGE_BYTES / 4;
 const [LOCK, FREE_UNITS, FIRST_FREE, CONTROL_WORDS] = [0, 1, 2, 3];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { InvariantError } from "../common/invariant.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
+import { InvariantError } from "../base/common/invariant.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
 import { DataPlane } from "./data_plane.ts";
 import { type Payload, releaseAll } from "./payload.ts";
 

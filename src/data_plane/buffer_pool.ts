@@ -7,9 +7,9 @@
  * admitted go to the heap.
  * @module
  */
-import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../common/limits.ts";
-import { mark } from "../common/marks.ts";
-import { copyBytes } from "../kernels/copy_bytes.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
+import { mark } from "../base/common/marks.ts";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { type Arena, UNIT_BYTES } from "./arena.ts";
 import { lengthOfAll, Payload } from "./payload.ts";
 

@@ -7,11 +7,11 @@
  * thread, as it does on small hosts and in the simulator.
  * @module
  */
-import { PAGE_BYTES } from "../common/limits.ts";
-import type { BlockKernel, Flavour } from "../kernels/block_kernel.ts";
-import { JS_BLOCK_KERNEL } from "../kernels/block_kernel_js.ts";
-import { REGION_BYTES, WasmBlockKernel } from "../kernels/block_kernel_wasm.ts";
-import { noMemory } from "../kernels/checked_kernels.ts";
+import { PAGE_BYTES } from "../base/common/limits.ts";
+import type { BlockKernel, Flavour } from "../base/kernels/block_kernel.ts";
+import { JS_BLOCK_KERNEL } from "../base/kernels/block_kernel_js.ts";
+import { REGION_BYTES, WasmBlockKernel } from "../base/kernels/block_kernel_wasm.ts";
+import { noMemory } from "../base/kernels/checked_kernels.ts";
 import { Arena, arenaBytesOf, UNIT_BYTES } from "./arena.ts";
 import { BufferPool } from "./buffer_pool.ts";
 import { DataThread, type ThreadOptions } from "./data_thread.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import { CHUNK_BYTES } from "../common/limits.ts";
+import { CHUNK_BYTES } from "../base/common/limits.ts";
 import { dataPlane } from "./current_plane.ts";
 import { Gatherer } from "./gatherer.ts";
 

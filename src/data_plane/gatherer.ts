@@ -3,7 +3,7 @@
  * @module
  */
 
-import { copyBytes } from "../kernels/copy_bytes.ts";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { dataPlane } from "./current_plane.ts";
 import type { Payload } from "./payload.ts";
 

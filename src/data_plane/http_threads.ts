@@ -4,8 +4,8 @@
  * @module
  */
 import type { Server, Socket } from "node:net";
-import type { DoorOptions, ServerTls } from "../tls/door.ts";
-import { Door, type Standing, standingOf, withStanding } from "../tls/door.ts";
+import type { DoorOptions, ServerTls } from "../network/tls/door.ts";
+import { Door, type Standing, standingOf, withStanding } from "../network/tls/door.ts";
 import type { DataThread } from "./data_thread.ts";
 import type { Endpoint } from "./link.ts";
 import { SocketRelay } from "./socket_relay.ts";

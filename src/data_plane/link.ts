@@ -9,8 +9,8 @@
  * @module
  */
 import type { MessagePort } from "node:worker_threads";
-import { type ErrorReason, RockpoolError, type StatusName } from "../common/errors.ts";
-import { copyOf } from "../kernels/copy_bytes.ts";
+import { type ErrorReason, RockpoolError, type StatusName } from "../base/common/errors.ts";
+import { copyOf } from "../base/kernels/copy_bytes.ts";
 import type { BufferPool, PayloadTicket } from "./buffer_pool.ts";
 import { Payload, releaseAll } from "./payload.ts";
 

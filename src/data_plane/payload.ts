@@ -9,9 +9,9 @@
  * - An argument is borrowed until the call's promise settles. `slice()` keeps it for longer.
  * @module
  */
-import { invariant } from "../common/invariant.ts";
-import { PAGE_BYTES } from "../common/limits.ts";
-import { pageCountOf } from "../kernels/block_kernel.ts";
+import { invariant } from "../base/common/invariant.ts";
+import { PAGE_BYTES } from "../base/common/limits.ts";
+import { pageCountOf } from "../base/kernels/block_kernel.ts";
 import type { Arena } from "./arena.ts";
 
 // Node has it since 20.4. The bundler's `using` looks for this one otherwise.

@@ -11,8 +11,8 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, Socket, type SocketConstructorOpts } from "node:net";
 import { tmpdir } from "node:os";
-import { invariant } from "../common/invariant.ts";
-import { type Handle, handleOf, newPipe } from "../world/handles.ts";
+import { invariant } from "../base/common/invariant.ts";
+import { type Handle, handleOf, newPipe } from "../base/world/handles.ts";
 
 const MESSAGE_BYTES = 16;
 

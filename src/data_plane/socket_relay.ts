@@ -3,8 +3,8 @@
  * @module
  */
 import type { OnReadOpts, Socket } from "node:net";
-import { codeOf } from "../common/errors.ts";
-import { copyBytes } from "../kernels/copy_bytes.ts";
+import { codeOf } from "../base/common/errors.ts";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import type { Endpoint } from "./link.ts";
 import { lengthOfAll, Payload } from "./payload.ts";
 import type { SocketCommands, SocketEvents } from "./thread_socket.ts";

@@ -3,8 +3,8 @@
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { isRockpoolError } from "../common/errors.ts";
-import { invariant } from "../common/invariant.ts";
+import { isRockpoolError } from "../base/common/errors.ts";
+import { invariant } from "../base/common/invariant.ts";
 import { useDataPlane } from "./current_plane.ts";
 import { DataPlane } from "./data_plane.ts";
 import { Link } from "./link.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 import type { Socket } from "node:net";
-import type { RockpoolError } from "../common/errors.ts";
-import type { BlockKernel } from "../kernels/block_kernel.ts";
+import type { RockpoolError } from "../base/common/errors.ts";
+import type { BlockKernel } from "../base/kernels/block_kernel.ts";
 import type { ArenaLayout } from "./arena.ts";
 import type { Endpoint } from "./link.ts";
 

@@ -6,8 +6,8 @@
  */
 import type { OnReadOpts } from "node:net";
 import { Duplex } from "node:stream";
-import { CHUNK_BYTES } from "../common/limits.ts";
-import { copyBytes } from "../kernels/copy_bytes.ts";
+import { CHUNK_BYTES } from "../base/common/limits.ts";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { dataPlane } from "./current_plane.ts";
 import type { Endpoint } from "./link.ts";
 import { lengthOfAll, Payload, releaseAll } from "./payload.ts";

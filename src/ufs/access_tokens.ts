@@ -2,7 +2,7 @@
  * Caches the OAuth access token of a cloud identity, and renews it before it expires.
  * @module
  */
-import { within } from "../world/waiting.ts";
+import { within } from "../base/world/waiting.ts";
 import { StoreError } from "./store_error.ts";
 
 export type AccessToken = { readonly text: string; readonly expiresMs: number };

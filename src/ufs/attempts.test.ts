@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { forEachLimited } from "../world/concurrency.ts";
+import { forEachLimited } from "../base/world/concurrency.ts";
 
 test("forEachLimited() begins no more after an error, and waits for what had begun", async () => {
   const begun: number[] = [];

@@ -2,9 +2,9 @@
  * The retry policy of the clients of stores.
  * @module
  */
-import { backoffMs, jittered } from "../common/backoff.ts";
-import { withStatus } from "../common/errors.ts";
-import { type RetryOptions, sleep } from "../world/waiting.ts";
+import { backoffMs, jittered } from "../base/common/backoff.ts";
+import { withStatus } from "../base/common/errors.ts";
+import { type RetryOptions, sleep } from "../base/world/waiting.ts";
 
 function delayMsAfter(attempt: number, minMs: number, maxMs = Infinity): number {
   return jittered(backoffMs(attempt + 1, { minMs, maxMs }), Math.random() * 2 ** 32);

@@ -2,7 +2,7 @@
  * Keeps a rename's precondition in a store that can only replace any file or none.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import type { Confirm, UfsMoving } from "./under_file_system.ts";
 import type { StoreVersion } from "./version.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 import { statfs } from "node:fs/promises";
-import { BoundedMap } from "../common/bounded_map.ts";
+import { BoundedMap } from "../base/common/bounded_map.ts";
 
 /** Another disk may be mounted there. */
 const KNOWN_MS = 1000;

@@ -5,7 +5,7 @@
 import { type ClientRequestArgs, Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions } from "node:https";
 import type { Socket } from "node:net";
-import { type DialTarget, dialSocket } from "../world/dialer.ts";
+import { type DialTarget, dialSocket } from "../base/world/dialer.ts";
 
 const DIAL_TIMEOUT_MS = 5000;
 

@@ -8,9 +8,9 @@ import { BlockList, isIP, Socket } from "node:net";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { codeOf, messageOf } from "../common/errors.ts";
-import type { Variables } from "../conf/environment.ts";
-import { isLoopbackAddress } from "../world/addresses.ts";
+import { codeOf, messageOf } from "../base/common/errors.ts";
+import type { Variables } from "../base/conf/environment.ts";
+import { isLoopbackAddress } from "../base/world/addresses.ts";
 import { PROXY_REFUSED } from "./store_error.ts";
 
 export type HttpProxy = {

@@ -2,7 +2,7 @@
  * Checks the names of a log's objects; log_store.ts describes them.
  * @module
  */
-import { invariant } from "../common/invariant.ts";
+import { invariant } from "../base/common/invariant.ts";
 
 const NAME = /^[A-Za-z0-9._-]+(\/[A-Za-z0-9._-]+)*$/;
 

@@ -7,7 +7,7 @@
  * implement it, and all pass the same contract test.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 
 /** Names are relative: "log/0000000000000001". Components are letters, digits, ".", "-" and "_". */
 export interface LogStore {

@@ -3,7 +3,7 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
-import { RockpoolError } from "../common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import type { LogStore } from "./log_store.ts";
 
 const RACES = 5;

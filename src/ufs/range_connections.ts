@@ -8,9 +8,9 @@
  */
 
 import type { OnReadOpts, Socket } from "node:net";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { Semaphore } from "../base/world/concurrency.ts";
 import { Payload } from "../data_plane/payload.ts";
-import { copyBytes } from "../kernels/copy_bytes.ts";
-import { Semaphore } from "../world/concurrency.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
 const IDLE_MS = 4000;

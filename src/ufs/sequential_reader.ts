@@ -12,8 +12,8 @@
 
 import { open, rm } from "node:fs/promises";
 import type { Readable } from "node:stream";
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { onAbort } from "../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import { onAbort } from "../base/world/waiting.ts";
 import { pauseAfter } from "./attempts.ts";
 import type { UfsReader } from "./under_file_system.ts";
 

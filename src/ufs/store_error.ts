@@ -2,7 +2,7 @@
  * Errors that under stores have reported, and whether they are final.
  * @module
  */
-import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../base/common/errors.ts";
 
 const FINAL: ReadonlySet<StatusName> = new Set<StatusName>([
   "ALREADY_EXISTS",

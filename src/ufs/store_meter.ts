@@ -10,11 +10,16 @@
  */
 
 import { posix } from "node:path";
-import { BoundedMap } from "../common/bounded_map.ts";
-import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
-import type { StagingWriter } from "../common/staging.ts";
-import { MetricType } from "../proto/gen/common.ts";
-import type { Clock } from "../world/ports.ts";
+import { BoundedMap } from "../base/common/bounded_map.ts";
+import {
+  isRockpoolError,
+  messageOf,
+  RockpoolError,
+  type StatusName,
+} from "../base/common/errors.ts";
+import type { StagingWriter } from "../base/common/staging.ts";
+import type { Clock } from "../base/world/ports.ts";
+import { MetricType } from "../network/proto/gen/common.ts";
 import { isFinal } from "./store_error.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
 import type {

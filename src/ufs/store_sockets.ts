@@ -9,12 +9,12 @@ import {
   rootCertificates,
   type SecureContext,
 } from "node:tls";
+import { dialSocket } from "../base/world/dialer.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { SocketRelay } from "../data_plane/socket_relay.ts";
 import type { Service } from "../data_plane/thread_protocol.ts";
 import type { SocketCommands, SocketEvents } from "../data_plane/thread_socket.ts";
 import { ThreadSocket } from "../data_plane/thread_socket.ts";
-import { dialSocket } from "../world/dialer.ts";
 
 export type StoreAddress = {
   readonly host: string;

@@ -19,8 +19,8 @@
 import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, readlink, unlink } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { codeOf, isRockpoolError, messageOf } from "../common/errors.ts";
-import { lockFolderAt } from "../world/folder_lock.ts";
+import { codeOf, isRockpoolError, messageOf } from "../base/common/errors.ts";
+import { lockFolderAt } from "../base/world/folder_lock.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /**

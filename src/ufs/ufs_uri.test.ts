@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { canonicalLocation } from "../common/store_location.ts";
+import { canonicalLocation } from "../base/common/store_location.ts";
 
 test("canonicalLocation() gives one store for all notations of an Azure container", () => {
   const stores = [

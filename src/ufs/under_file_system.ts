@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { ServerEncryption } from "../common/encryption.ts";
-import { RockpoolError } from "../common/errors.ts";
-import type { NewHeaders, ObjectHeaders } from "../common/object_headers.ts";
-import type { StagedObject, StagedUpload, StagingWriter } from "../common/staging.ts";
+import type { ServerEncryption } from "../base/common/encryption.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import type { NewHeaders, ObjectHeaders } from "../base/common/object_headers.ts";
+import type { StagedObject, StagedUpload, StagingWriter } from "../base/common/staging.ts";
 import type { DeleteCondition, FoundFile, Precondition, StoreVersion } from "./version.ts";
 
 export type UfsStatus = {

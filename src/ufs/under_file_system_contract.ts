@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../base/common/errors.ts";
 import { isFinal } from "./store_error.ts";
 import {
   type KnownDirectory,

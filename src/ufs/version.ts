@@ -4,7 +4,7 @@
  * A version is opaque: a driver makes it, the journal keeps it, and only `compareVersion` reads it.
  * @module
  */
-import { dateOf, isOfDate } from "../common/dated_version.ts";
+import { dateOf, isOfDate } from "../base/common/dated_version.ts";
 
 /** `ufsFingerprint` is "" when only the length is known. */
 export type StoreVersion = { readonly ufsFingerprint: string; readonly lengthBytes: number };

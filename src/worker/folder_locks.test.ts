@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { startOfRunning } from "../world/folder_lock.ts";
+import { startOfRunning } from "../base/world/folder_lock.ts";
 import { lockFolders } from "./folder_locks.ts";
 
 function foldersFor(t: TestContext) {

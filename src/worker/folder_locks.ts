@@ -5,9 +5,9 @@
  */
 import { mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../base/common/errors.ts";
+import { lockFolderAt } from "../base/world/folder_lock.ts";
 import { NOTES_LOCK, TEMPORARIES_FOLDER } from "../ufs/temporary_files.ts";
-import { lockFolderAt } from "../world/folder_lock.ts";
 
 /** Null when the disk fails, is full, or lacks the file. */
 function ifPossible<T>(work: () => T): T | null {

@@ -8,33 +8,36 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { RockpoolError } from "../common/errors.ts";
-import { CHUNK_BYTES } from "../common/limits.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { CHUNK_BYTES } from "../base/common/limits.ts";
+import { nodeWorld } from "../base/world/node_world.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
-import type { BlockHeartbeatPRequest } from "../proto/gen/block_master.ts";
-import { BlockMasterClientService, BlockMasterWorkerService } from "../proto/gen/block_master.ts";
-import type { CommandInit, WorkerNetAddress } from "../proto/gen/common.ts";
+import type { BlockHeartbeatPRequest } from "../network/proto/gen/block_master.ts";
+import {
+  BlockMasterClientService,
+  BlockMasterWorkerService,
+} from "../network/proto/gen/block_master.ts";
+import type { CommandInit, WorkerNetAddress } from "../network/proto/gen/common.ts";
 import {
   type FileInfoInit,
   FileSystemMasterWorkerService,
-} from "../proto/gen/file_system_master.ts";
+} from "../network/proto/gen/file_system_master.ts";
 import {
   ClusterIdentity,
   FoundBlocks,
   UserRights,
   WorkerFarewell,
-} from "../proto/gen/rockpool_internal.ts";
-import { ServiceVersionClientService } from "../proto/gen/version.ts";
-import type { RpcServerEvent } from "../rpc/call_runner.ts";
-import type { RpcChannel } from "../rpc/channel.ts";
-import { openChannel } from "../rpc/channel.ts";
-import { GrpcServer } from "../rpc/grpc_server.ts";
-import { SaslAuthentication } from "../rpc/sasl.ts";
-import type { ServiceTable } from "../rpc/service.ts";
-import { bidi, unary } from "../rpc/service.ts";
+} from "../network/proto/gen/rockpool_internal.ts";
+import { ServiceVersionClientService } from "../network/proto/gen/version.ts";
+import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
+import type { RpcChannel } from "../network/rpc/channel.ts";
+import { openChannel } from "../network/rpc/channel.ts";
+import { GrpcServer } from "../network/rpc/grpc_server.ts";
+import { SaslAuthentication } from "../network/rpc/sasl.ts";
+import type { ServiceTable } from "../network/rpc/service.ts";
+import { bidi, unary } from "../network/rpc/service.ts";
 import { LocalUnderFileSystem } from "../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../ufs/ufs_uri.ts";
-import { nodeWorld } from "../world/node_world.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
 import type { WorkerOptions, WorkerProcess } from "./worker_process.ts";
 import { createWorker } from "./worker_process.ts";

@@ -7,25 +7,25 @@
  * @module
  */
 
-import { RockpoolError } from "../common/errors.ts";
-import { type BlockId, isPartialId } from "../common/ids.ts";
-import { invariant } from "../common/invariant.ts";
-import { CHUNK_BYTES, CHUNK_BYTES_MAX } from "../common/limits.ts";
-import type { ReportEntry } from "../conf/report.ts";
+import { RockpoolError } from "../base/common/errors.ts";
+import { type BlockId, isPartialId } from "../base/common/ids.ts";
+import { invariant } from "../base/common/invariant.ts";
+import { CHUNK_BYTES, CHUNK_BYTES_MAX } from "../base/common/limits.ts";
+import type { ReportEntry } from "../base/conf/report.ts";
+import type { World } from "../base/world/ports.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
-import type { MetricInit, WorkerNetAddress } from "../proto/gen/common.ts";
-import { Routing } from "../proto/gen/rockpool_internal.ts";
-import type { RpcServerEvent } from "../rpc/call_runner.ts";
-import type { Credentials } from "../rpc/channel.ts";
-import { openChannel } from "../rpc/channel.ts";
-import { MasterChannel, type MasterInquiry } from "../rpc/master_channel.ts";
-import { openRpcServer, type RpcTransport } from "../rpc/open_server.ts";
-import type { ImpersonationRule, PasswordCheck } from "../rpc/sasl.ts";
-import { SaslAuthentication, trustingAuthenticator } from "../rpc/sasl.ts";
-import type { RpcServer } from "../rpc/service.ts";
-import type { ServerTls } from "../tls/door.ts";
+import type { MetricInit, WorkerNetAddress } from "../network/proto/gen/common.ts";
+import { Routing } from "../network/proto/gen/rockpool_internal.ts";
+import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
+import type { Credentials } from "../network/rpc/channel.ts";
+import { openChannel } from "../network/rpc/channel.ts";
+import { MasterChannel, type MasterInquiry } from "../network/rpc/master_channel.ts";
+import { openRpcServer, type RpcTransport } from "../network/rpc/open_server.ts";
+import type { ImpersonationRule, PasswordCheck } from "../network/rpc/sasl.ts";
+import { SaslAuthentication, trustingAuthenticator } from "../network/rpc/sasl.ts";
+import type { RpcServer } from "../network/rpc/service.ts";
+import type { ServerTls } from "../network/tls/door.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
-import type { World } from "../world/ports.ts";
 import { EDGE, UsageMeter } from "./api/usage_meter.ts";
 import type { BlockAddress, WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";

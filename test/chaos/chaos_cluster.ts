@@ -27,26 +27,26 @@ import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { loadConfiguration } from "../../src/conf/load.ts";
-import { formatProperty } from "../../src/conf/properties_file.ts";
+import { loadConfiguration } from "../../src/base/conf/load.ts";
+import { formatProperty } from "../../src/base/conf/properties_file.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
-import { openCluster } from "../../src/local/cluster.ts";
-import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { openCluster } from "../../src/tools/local/cluster.ts";
+import { logFile, nodeConfDir, nodeDir } from "../../src/tools/local/cluster_files.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import {
   type LocalNode,
   type NodeKind,
   nodeSiteFile,
   type LocalCluster as Processes,
   planNodes,
-} from "../../src/local/plan.ts";
-import { runningIdentity, startNode, stopNodes } from "../../src/local/processes.ts";
-import { askHealth, findLeader } from "../../src/processes/probe.ts";
+} from "../../src/tools/local/plan.ts";
+import { runningIdentity, startNode, stopNodes } from "../../src/tools/local/processes.ts";
+import { askHealth, findLeader } from "../../src/tools/processes/probe.ts";
 import {
   isRunning,
   type ProcessIdentity,
   signalProcess,
-} from "../../src/processes/process_table.ts";
+} from "../../src/tools/processes/process_table.ts";
 import type { ZooKeeperServers } from "../services/zookeeper_servers.ts";
 import { keepEvidence } from "./evidence.ts";
 import { FaultProxy } from "./fault_proxy.ts";
@@ -193,7 +193,7 @@ export class ChaosCluster {
       );
       proxy = await FaultProxy.open(members, (bytes) => {
         // A greeting begins with the address of the dialling master; see
-        // src/journal/peers/peer_frame.ts.
+        // src/consensus/journal/peers/peer_frame.ts.
         const text = Buffer.from(bytes).toString("latin1");
         const found = addresses
           .map(([name, address]) => ({ name, at: text.indexOf(address) }))

@@ -20,9 +20,9 @@ import { join } from "node:path";
 import type { Chance } from "./random.ts";
 
 const PAGE_BYTES = 4096;
-/** Batches begin after identities and descriptors: see src/journal/log/record.ts. */
+/** Batches begin after identities and descriptors: see src/consensus/journal/log/record.ts. */
 const DATA_OFFSET_BYTES = 1024 * 1024;
-/** See src/journal/log/wal_mark.ts. */
+/** See src/consensus/journal/log/wal_mark.ts. */
 const MARK_COPY_BYTES = 32 * 1024;
 /**
  * Data this far before the end is known to have been durable, because descriptors follow their

@@ -4,8 +4,8 @@
  * @module
  */
 import { userInfo } from "node:os";
-import { RockpoolError } from "../../src/common/errors.ts";
-import { parsePath } from "../../src/common/path.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import { parsePath } from "../../src/base/common/path.ts";
 import type { ChaosCluster } from "./chaos_cluster.ts";
 import { Connection } from "./workload.ts";
 

@@ -3,8 +3,8 @@
  * more client, and returned.
  * @module
  */
-import { messageOf } from "../../src/common/errors.ts";
-import { parsePath } from "../../src/common/path.ts";
+import { messageOf } from "../../src/base/common/errors.ts";
+import { parsePath } from "../../src/base/common/path.ts";
 import type { Operation } from "./history.ts";
 import type { FinalFile } from "./own_checks.ts";
 import { type Connection, KEPT, type Recorder, ROOT, readContent } from "./workload.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { EXIT } from "../../src/common/errors.ts";
-import { invariant } from "../../src/common/invariant.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
+import { invariant } from "../../src/base/common/invariant.ts";
 import { type ChaosCluster, CRASH } from "./chaos_cluster.ts";
 import { damageMark, damageMiddle, damageStore, tearTail } from "./damage.ts";
 import type { Direction } from "./fault_proxy.ts";

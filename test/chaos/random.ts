@@ -5,7 +5,7 @@
  * choices other parts made, which varies with the machine's speed.
  * @module
  */
-import { SeededRandom } from "../../src/raft/testing.ts";
+import { SeededRandom } from "../../src/consensus/raft/testing.ts";
 import { hashText } from "../sim/random.ts";
 
 export class Chance {

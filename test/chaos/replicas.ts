@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "lmdb";
-import { writeTrial } from "../../src/kv/lmdb_mark.ts";
+import { writeTrial } from "../../src/base/kv/lmdb_mark.ts";
 import { positionRow } from "../../src/master/model/inode.ts";
 import { type ChaosCluster, CRASH, until } from "./chaos_cluster.ts";
 

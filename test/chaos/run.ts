@@ -9,7 +9,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { messageOf } from "../../src/common/errors.ts";
+import { messageOf } from "../../src/base/common/errors.ts";
 import { ZooKeeperServers } from "../services/zookeeper_servers.ts";
 import { ChaosCluster, until } from "./chaos_cluster.ts";
 import type { ClientProcessOptions, ClientReport } from "./client_process.ts";

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "../../src/common/errors.ts";
+import { messageOf } from "../../src/base/common/errors.ts";
 
 export type SmallDiskOptions = {
   /** The master whose journal is on a tmpfs, and its size; null for none. */

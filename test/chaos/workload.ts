@@ -10,14 +10,14 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
+import { isRockpoolError, messageOf, RockpoolError } from "../../src/base/common/errors.ts";
+import { type Path, parsePath } from "../../src/base/common/path.ts";
+import { notTheWrittenFile } from "../../src/base/common/written_file_error.ts";
 import { connectMasters } from "../../src/client/connection/connections.ts";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
 import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../src/common/errors.ts";
-import { type Path, parsePath } from "../../src/common/path.ts";
-import { notTheWrittenFile } from "../../src/common/written_file_error.ts";
 import { contentOf, nameOfContent } from "./content.ts";
 import {
   type HistoryWriter,

@@ -22,8 +22,9 @@
  * @module
  */
 
-import { RaftCore } from "../../src/raft/core.ts";
-import { NOBODY } from "../../src/raft/membership.ts";
+import type { Random } from "../../src/base/world/ports.ts";
+import { RaftCore } from "../../src/consensus/raft/core.ts";
+import { NOBODY } from "../../src/consensus/raft/membership.ts";
 import type {
   Entry,
   HardState,
@@ -33,10 +34,9 @@ import type {
   Position,
   RaftConfig,
   Ready,
-} from "../../src/raft/messages.ts";
-import { memberId, membershipOf } from "../../src/raft/testing.ts";
-import { MemoryStorage } from "../../src/raft/testing_node.ts";
-import type { Random } from "../../src/world/ports.ts";
+} from "../../src/consensus/raft/messages.ts";
+import { memberId, membershipOf } from "../../src/consensus/raft/testing.ts";
+import { MemoryStorage } from "../../src/consensus/raft/testing_node.ts";
 import { entryText, type Facts, factsOf, messageText, noFacts } from "./etcd_words.ts";
 
 /**

@@ -21,7 +21,7 @@
  * code uses calls); and log lines, except those about roles and configurations.
  * @module
  */
-import type { Entry, Membership, Message, RaftStatus } from "../../src/raft/messages.ts";
+import type { Entry, Membership, Message, RaftStatus } from "../../src/consensus/raft/messages.ts";
 
 /** Facts about one node after one command; null where the script shows nothing. */
 export type NodeFacts = {

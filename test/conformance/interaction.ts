@@ -4,8 +4,8 @@
  * entries, logs, configurations and progress.
  * @module
  */
-import type { Message } from "../../src/raft/messages.ts";
-import { membershipOf } from "../../src/raft/testing.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
+import { membershipOf } from "../../src/consensus/raft/testing.ts";
 import { type Directive, parseDatadriven } from "./datadriven.ts";
 import { ELECTION_TICKS, EtcdCluster, type EtcdNode, HEARTBEAT_TICKS } from "./etcd_cluster.ts";
 import {

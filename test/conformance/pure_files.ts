@@ -11,11 +11,11 @@
  * removal and an addition.
  * @module
  */
-import type { MemberId } from "../../src/common/ids.ts";
-import { changeMembership, NOBODY } from "../../src/raft/membership.ts";
-import type { Membership } from "../../src/raft/messages.ts";
-import { majorityValue, type VoteResult, voteResult } from "../../src/raft/quorum.ts";
-import { memberId } from "../../src/raft/testing.ts";
+import type { MemberId } from "../../src/base/common/ids.ts";
+import { changeMembership, NOBODY } from "../../src/consensus/raft/membership.ts";
+import type { Membership } from "../../src/consensus/raft/messages.ts";
+import { majorityValue, type VoteResult, voteResult } from "../../src/consensus/raft/quorum.ts";
+import { memberId } from "../../src/consensus/raft/testing.ts";
 import { type Directive, parseDatadriven } from "./datadriven.ts";
 import { configurationText, etcdConfiguration } from "./etcd_words.ts";
 import type { Difference, Outcome } from "./interaction.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../src/common/errors.ts";
-import type { BlockId, InodeId, WorkerId } from "../../src/common/ids.ts";
-import { type Path, parsePath } from "../../src/common/path.ts";
+import { isRockpoolError, RockpoolError } from "../../src/base/common/errors.ts";
+import type { BlockId, InodeId, WorkerId } from "../../src/base/common/ids.ts";
+import { type Path, parsePath } from "../../src/base/common/path.ts";
 import { BackupJobs } from "../../src/master/backup/backup_jobs.ts";
 import type {
   BlockMaster,
@@ -22,9 +22,9 @@ import type {
   QuorumMember,
 } from "../../src/master/services/ports.ts";
 import { masterServices } from "../../src/master/services/services.ts";
-import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
-import { GrpcServer } from "../../src/rpc/grpc_server.ts";
-import { SaslAuthentication } from "../../src/rpc/sasl.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
+import { GrpcServer } from "../../src/network/rpc/grpc_server.ts";
+import { SaslAuthentication } from "../../src/network/rpc/sasl.ts";
 
 const cleanups: (() => unknown)[] = [];
 

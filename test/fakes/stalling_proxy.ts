@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { TcpProxy } from "./proxy.ts";
 
 const FRAME_HEAD_BYTES = 9;

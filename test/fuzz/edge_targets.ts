@@ -3,15 +3,16 @@
  * the token file.
  * @module
  */
-import { decodeFrame, encodeFrame, FRAME, HEADER_BYTES } from "../../src/edge/frame.ts";
-import { parseHello, parseRequest } from "../../src/edge/parse_request.ts";
+
+import { crc32c } from "../../src/base/kernels/fallback.ts";
+import { decodeFrame, encodeFrame, FRAME, HEADER_BYTES } from "../../src/front_ends/edge/frame.ts";
+import { parseHello, parseRequest } from "../../src/front_ends/edge/parse_request.ts";
 import {
   ChecksummedChunkReader,
   type Stretch,
   writeStretchHeader,
-} from "../../src/edge/stretches.ts";
-import { parseTokens, signToken, verifyToken } from "../../src/edge/tokens.ts";
-import { crc32c } from "../../src/kernels/fallback.ts";
+} from "../../src/front_ends/edge/stretches.ts";
+import { parseTokens, signToken, verifyToken } from "../../src/front_ends/edge/tokens.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { mustEqual } from "./round_trip.ts";
 

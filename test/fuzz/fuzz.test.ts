@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DecodeError } from "../../src/common/bytes.ts";
-import { SeededRandom } from "../../src/raft/testing.ts";
+import { DecodeError } from "../../src/base/common/bytes.ts";
+import { SeededRandom } from "../../src/consensus/raft/testing.ts";
 import { type FuzzTarget, fuzz, tryInput } from "./fuzzer.ts";
 import { mutate, shrink } from "./mutator.ts";
 import { TARGETS } from "./targets.ts";

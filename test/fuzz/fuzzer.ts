@@ -6,9 +6,9 @@
  * or an expected error is a finding, and so is an input that takes too long for its size.
  * @module
  */
-import { DecodeError } from "../../src/common/bytes.ts";
-import { isRockpoolError } from "../../src/common/errors.ts";
-import type { Random } from "../../src/world/ports.ts";
+import { DecodeError } from "../../src/base/common/bytes.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
+import type { Random } from "../../src/base/world/ports.ts";
 import { below, mutate, shrink } from "./mutator.ts";
 
 export type FuzzTarget = {

@@ -3,8 +3,8 @@
  * the same however the bytes are split.
  * @module
  */
-import { Flag, FrameType, frameOf } from "../../src/h2/frame.ts";
-import { framesOf, HELLO, REQUEST, RESPONSE, Recorder } from "../../src/h2/wire_fixture.ts";
+import { Flag, FrameType, frameOf } from "../../src/network/h2/frame.ts";
+import { framesOf, HELLO, REQUEST, RESPONSE, Recorder } from "../../src/network/h2/wire_fixture.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 
 const CONTINUED = Flag.endStream;

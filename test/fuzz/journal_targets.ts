@@ -6,14 +6,15 @@
  * @module
  */
 import { readFileSync } from "node:fs";
-import type { MemberId } from "../../src/common/ids.ts";
-import { bundle, unbundle } from "../../src/journal/api/bundle.ts";
+import type { MemberId } from "../../src/base/common/ids.ts";
+import { openKernels } from "../../src/base/kernels/load.ts";
+import { bundle, unbundle } from "../../src/consensus/journal/api/bundle.ts";
 import {
   decodeFooter,
   decodeManifest,
   encodeSeal,
   FOOTER_BYTES,
-} from "../../src/journal/checkpoints/checkpoint_file.ts";
+} from "../../src/consensus/journal/checkpoints/checkpoint_file.ts";
 import {
   decodeDescriptor,
   decodeIdentity,
@@ -24,18 +25,17 @@ import {
   readRecord,
   WAL_PAGE_BYTES,
   writeRecord,
-} from "../../src/journal/log/record.ts";
-import { scanBatches, startOf } from "../../src/journal/log/segment_file.ts";
-import { decodeMark, encodeMark } from "../../src/journal/log/wal_mark.ts";
+} from "../../src/consensus/journal/log/record.ts";
+import { scanBatches, startOf } from "../../src/consensus/journal/log/segment_file.ts";
+import { decodeMark, encodeMark } from "../../src/consensus/journal/log/wal_mark.ts";
 import {
   encodeFrame,
   FRAME_HEADER_BYTES,
   FrameReader,
-} from "../../src/journal/peers/peer_frame.ts";
-import { openKernels } from "../../src/kernels/load.ts";
-import { decodeMembership, encodeMembership } from "../../src/raft/membership.ts";
-import { SeededRandom } from "../../src/raft/testing.ts";
-import { decodeLogObject, encodeLogObject } from "../../src/ufs_journal/log_object.ts";
+} from "../../src/consensus/journal/peers/peer_frame.ts";
+import { decodeMembership, encodeMembership } from "../../src/consensus/raft/membership.ts";
+import { SeededRandom } from "../../src/consensus/raft/testing.ts";
+import { decodeLogObject, encodeLogObject } from "../../src/consensus/ufs_journal/log_object.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { mustEqual } from "./round_trip.ts";
 

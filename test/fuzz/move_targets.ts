@@ -5,11 +5,11 @@
  */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { MemoryKeyValueStore } from "../../src/kv/memory_kv.ts";
+import { MemoryKeyValueStore } from "../../src/base/kv/memory_kv.ts";
 import { ENTRY, takeFields } from "../../src/master/backup/alluxio/entry_reader.ts";
 import { unpackBlock } from "../../src/master/backup/alluxio/journal/lz4.ts";
 import { JournalReplay } from "../../src/master/backup/alluxio/journal/replay.ts";
-import { AclAction, AclEntryType } from "../../src/proto/gen/acl.ts";
+import { AclAction, AclEntryType } from "../../src/network/proto/gen/acl.ts";
 import {
   DeleteFileEntry,
   InodeDirectoryEntry,
@@ -20,7 +20,7 @@ import {
   UpdateInodeDirectoryEntry,
   UpdateInodeEntry,
   UpdateInodeFileEntry,
-} from "../../src/proto/gen/alluxio_journal.ts";
+} from "../../src/network/proto/gen/alluxio_journal.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 
 const PLAIN_BYTES = 64 * 1024;

@@ -5,7 +5,7 @@
  * Pure: the same random numbers make the same bytes, so that a seed and a count repeat a run.
  * @module
  */
-import type { Random } from "../../src/world/ports.ts";
+import type { Random } from "../../src/base/world/ports.ts";
 
 /** Longer inputs find the same errors as shorter ones, but more slowly. */
 export const INPUT_BYTES_MAX = 16 * 1024;

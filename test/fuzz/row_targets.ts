@@ -4,7 +4,7 @@
  * @module
  */
 import { readFileSync } from "node:fs";
-import { openKernels } from "../../src/kernels/load.ts";
+import { openKernels } from "../../src/base/kernels/load.ts";
 import { idsRow, restoreRow } from "../../src/master/model/cluster_rows.ts";
 import { decodeEntry, encodeEntry } from "../../src/master/model/command.ts";
 import {

@@ -12,7 +12,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { SeededRandom } from "../../src/raft/testing.ts";
+import { SeededRandom } from "../../src/consensus/raft/testing.ts";
 import { type Finding, type FuzzTarget, fuzz, tryInput } from "./fuzzer.ts";
 import { TARGETS } from "./targets.ts";
 

@@ -3,11 +3,17 @@
  * and lists of hosts.
  * @module
  */
-import { parseHosts } from "../../src/launch/hosts_file.ts";
+
+import { parseConnectString } from "../../src/consensus/zookeeper/connect_string.ts";
+import { JuteReader, JuteWriter } from "../../src/consensus/zookeeper/jute.ts";
+import {
+  readConnect,
+  readMulti,
+  readStat,
+  readWatch,
+} from "../../src/consensus/zookeeper/protocol.ts";
+import { parseHosts } from "../../src/tools/launch/hosts_file.ts";
 import { nameNodesOf, readHadoopSites } from "../../src/ufs/hdfs/hadoop_site.ts";
-import { parseConnectString } from "../../src/zookeeper/connect_string.ts";
-import { JuteReader, JuteWriter } from "../../src/zookeeper/jute.ts";
-import { readConnect, readMulti, readStat, readWatch } from "../../src/zookeeper/protocol.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { mustEqual } from "./round_trip.ts";
 

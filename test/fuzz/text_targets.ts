@@ -2,14 +2,14 @@
  * Fuzz targets for texts: paths, configuration files and values, and logins.
  * @module
  */
-import { parsePath } from "../../src/common/path.ts";
-import { formatSize, parseDurationMs, parseSizeBytes } from "../../src/common/units.ts";
-import { createConfiguration } from "../../src/conf/configuration.ts";
-import { environmentAssignments, javaOptions } from "../../src/conf/environment.ts";
-import { formatHostPort, parseHostPort } from "../../src/conf/key_spec.ts";
-import { ALL_KEYS } from "../../src/conf/keys.ts";
-import { formatProperty, parseProperties } from "../../src/conf/properties_file.ts";
-import { parsePlain } from "../../src/rpc/sasl.ts";
+import { parsePath } from "../../src/base/common/path.ts";
+import { formatSize, parseDurationMs, parseSizeBytes } from "../../src/base/common/units.ts";
+import { createConfiguration } from "../../src/base/conf/configuration.ts";
+import { environmentAssignments, javaOptions } from "../../src/base/conf/environment.ts";
+import { formatHostPort, parseHostPort } from "../../src/base/conf/key_spec.ts";
+import { ALL_KEYS } from "../../src/base/conf/keys.ts";
+import { formatProperty, parseProperties } from "../../src/base/conf/properties_file.ts";
+import { parsePlain } from "../../src/network/rpc/sasl.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { mustEqual } from "./round_trip.ts";
 

@@ -4,19 +4,20 @@
  * The first two bytes of an input select the message. So all messages share one corpus.
  * @module
  */
-import * as acl from "../../src/proto/gen/acl.ts";
-import * as block_master from "../../src/proto/gen/block_master.ts";
-import * as block_worker from "../../src/proto/gen/block_worker.ts";
-import * as common from "../../src/proto/gen/common.ts";
-import * as file_system_master from "../../src/proto/gen/file_system_master.ts";
-import * as meta_master from "../../src/proto/gen/meta_master.ts";
-import * as metric_master from "../../src/proto/gen/metric_master.ts";
-import * as protocol from "../../src/proto/gen/protocol.ts";
-import * as rockpool_internal from "../../src/proto/gen/rockpool_internal.ts";
-import * as sasl_server from "../../src/proto/gen/sasl_server.ts";
-import * as version from "../../src/proto/gen/version.ts";
-import { SeededRandom } from "../../src/raft/testing.ts";
-import type { MessageCodec } from "../../src/rpc/service.ts";
+
+import { SeededRandom } from "../../src/consensus/raft/testing.ts";
+import * as acl from "../../src/network/proto/gen/acl.ts";
+import * as block_master from "../../src/network/proto/gen/block_master.ts";
+import * as block_worker from "../../src/network/proto/gen/block_worker.ts";
+import * as common from "../../src/network/proto/gen/common.ts";
+import * as file_system_master from "../../src/network/proto/gen/file_system_master.ts";
+import * as meta_master from "../../src/network/proto/gen/meta_master.ts";
+import * as metric_master from "../../src/network/proto/gen/metric_master.ts";
+import * as protocol from "../../src/network/proto/gen/protocol.ts";
+import * as rockpool_internal from "../../src/network/proto/gen/rockpool_internal.ts";
+import * as sasl_server from "../../src/network/proto/gen/sasl_server.ts";
+import * as version from "../../src/network/proto/gen/version.ts";
+import type { MessageCodec } from "../../src/network/rpc/service.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { below } from "./mutator.ts";
 

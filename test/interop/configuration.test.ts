@@ -8,7 +8,7 @@ import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { nodeConfDir } from "../../src/local/cluster_files.ts";
+import { nodeConfDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { AlluxioShells, javaToolchain } from "./java_client.ts";
 

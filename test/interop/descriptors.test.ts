@@ -37,7 +37,7 @@ const FILES = [
 
 function loadOurs(): protobuf.Root {
   const root = new protobuf.Root();
-  root.resolvePath = (_origin, target) => `src/proto/${target.replace(/^.*\//, "")}`;
+  root.resolvePath = (_origin, target) => `src/network/proto/${target.replace(/^.*\//, "")}`;
   root.loadSync(
     FILES.map((name) => `${name}.proto`),
     { keepCase: true },

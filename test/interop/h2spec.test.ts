@@ -8,8 +8,8 @@ import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
-import { encodeFields } from "../../src/h2/hpack.ts";
-import { Http2Listener } from "../../src/h2/listener.ts";
+import { encodeFields } from "../../src/network/h2/hpack.ts";
+import { Http2Listener } from "../../src/network/h2/listener.ts";
 
 /** The newest that the module proxy has. */
 const MODULE = "github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible";

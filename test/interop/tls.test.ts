@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { TestCertificates } from "../../src/tls/certificate_fixture.ts";
+import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HadoopShell, javaToolchain } from "./java_client.ts";
 

@@ -8,8 +8,8 @@
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Semaphore } from "../../src/base/world/concurrency.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { Semaphore } from "../../src/world/concurrency.ts";
 import { CommandJvm, javaToolchain, spawnJava } from "../interop/java_client.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";

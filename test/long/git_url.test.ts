@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 
 const READ = `
 import { FileSystem } from "rockpool/client";

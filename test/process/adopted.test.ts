@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { nodeDir } from "../../src/local/cluster_files.ts";
+import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 /** See src/master/backup/alluxio/import.test.ts. */

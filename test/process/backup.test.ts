@@ -19,9 +19,9 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { EXIT } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { EXIT } from "../../src/common/errors.ts";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";
 

@@ -18,7 +18,7 @@ import { mkdir, open, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import type { CommandResult } from "./commands.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
@@ -493,7 +493,7 @@ describe("the command line", () => {
     });
     child.kill("SIGINT");
     await closed;
-    // A fast machine may have been done before: then it says so. See src/shell/interrupt.test.ts
+    // A fast machine may have been done before: then it says so. See src/tools/shell/interrupt.test.ts
     // for each point.
     const isDone = child.exitCode === 0;
     assert.equal(await out, isDone ? `Copied file://${words[2]} to /interrupted\n` : "");

@@ -8,11 +8,11 @@
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
+import { nodeWorld } from "../../src/base/world/node_world.ts";
 import { findMasters } from "../../src/daemon/zookeeper_masters.ts";
-import { asCalled, calledAs } from "../../src/launch/called_as.ts";
-import { runCli, type ShellParts } from "../../src/shell/cli.ts";
-import type { Console } from "../../src/shell/core/console.ts";
-import { nodeWorld } from "../../src/world/node_world.ts";
+import { asCalled, calledAs } from "../../src/tools/launch/called_as.ts";
+import { runCli, type ShellParts } from "../../src/tools/shell/cli.ts";
+import type { Console } from "../../src/tools/shell/core/console.ts";
 
 const run = promisify(execFile);
 export const CLI = resolve("dist/cli.cjs");

@@ -8,7 +8,7 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { nodeConfDir } from "../../src/local/cluster_files.ts";
+import { nodeConfDir } from "../../src/tools/local/cluster_files.ts";
 import { CliHome } from "./cli_home.ts";
 import type { CommandResult } from "./commands.ts";
 import { LocalCluster } from "./local_cluster.ts";

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { ARRIVED } from "../../src/launch/remote_shell.ts";
+import { ARRIVED } from "../../src/tools/launch/remote_shell.ts";
 import { runAsProcess } from "./commands.ts";
 
 const SSH = `#!/bin/sh

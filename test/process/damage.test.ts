@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { EXIT } from "../../src/common/errors.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
 import { flipInLog, spoilHead, tearTail } from "./damage.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";

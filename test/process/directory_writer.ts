@@ -3,8 +3,9 @@
  * without service.
  * @module
  */
+
+import { messageOf } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { messageOf } from "../../src/common/errors.ts";
 import { type Acknowledged, longestGapMs } from "./gaps.ts";
 import type { LocalCluster } from "./local_cluster.ts";
 

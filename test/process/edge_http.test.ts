@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import type { EdgePlaces } from "../../src/edge/words.ts";
+import type { EdgePlaces } from "../../src/front_ends/edge/words.ts";
 import { type EdgeClient, edgePackage } from "./edge_package.ts";
 import { LocalCluster } from "./local_cluster.ts";
 

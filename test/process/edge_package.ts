@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { EdgeEvent, EdgeStatus, ReadHead } from "../../src/edge/words.ts";
+import type { EdgeEvent, EdgeStatus, ReadHead } from "../../src/front_ends/edge/words.ts";
 
 export type EdgeClient = {
   readonly counts: { connects: number; retries: number };

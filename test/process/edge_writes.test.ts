@@ -7,10 +7,10 @@ import assert from "node:assert/strict";
 import { on, once } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
+import { crc32c } from "../../src/base/kernels/fallback.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { decodeFrame, encodeFrame, FRAME, SUBPROTOCOL } from "../../src/edge/frame.ts";
-import type { EdgeStatus } from "../../src/edge/words.ts";
-import { crc32c } from "../../src/kernels/fallback.ts";
+import { decodeFrame, encodeFrame, FRAME, SUBPROTOCOL } from "../../src/front_ends/edge/frame.ts";
+import type { EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const USERS = ["ann", "bob"] as const;

@@ -18,10 +18,10 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, describe, type TestContext, test } from "node:test";
-import { loadConfiguration } from "../../src/conf/load.ts";
+import { loadConfiguration } from "../../src/base/conf/load.ts";
+import { lockLmdb } from "../../src/base/kv/lmdb_lock.ts";
+import { mountTmpfs, NO_TMPFS } from "../../src/base/world/tmpfs_fixture.ts";
 import { formatMaster } from "../../src/daemon/journal/format.ts";
-import { lockLmdb } from "../../src/kv/lmdb_lock.ts";
-import { mountTmpfs, NO_TMPFS } from "../../src/world/tmpfs_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const CASES = [

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { PathsApi } from "../../src/rest/paths_api.ts";
-import { OpenStreams } from "../../src/rest/streams.ts";
-import { Objects } from "../../src/s3/objects.ts";
-import type { WebRequest } from "../../src/web/server.ts";
+import { PathsApi } from "../../src/front_ends/rest/paths_api.ts";
+import { OpenStreams } from "../../src/front_ends/rest/streams.ts";
+import { Objects } from "../../src/front_ends/s3/objects.ts";
+import type { WebRequest } from "../../src/front_ends/web/server.ts";
 import { stallingProxy } from "../fakes/stalling_proxy.ts";
 import { LocalCluster } from "./local_cluster.ts";
 

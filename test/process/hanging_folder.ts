@@ -3,7 +3,7 @@
  * @module
  */
 import { closeSync } from "node:fs";
-import { abort, detach, mount, mountAt } from "../../src/fuse/kernel/mount_point.ts";
+import { abort, detach, mount, mountAt } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 
 /** Makes a folder hang until the returned function is called: nobody answers the kernel. */
 export async function hang(folder: string): Promise<() => Promise<void>> {

@@ -6,12 +6,12 @@ import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import type { HealthWithHistory } from "../../src/base/telemetry/health_report.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalBlocks } from "../../src/daemon/local_blocks.ts";
-import { MetricType } from "../../src/proto/gen/common.ts";
-import { MetricsMasterClientService } from "../../src/proto/gen/metric_master.ts";
-import { openChannel } from "../../src/rpc/channel.ts";
-import type { HealthWithHistory } from "../../src/telemetry/health_report.ts";
+import { MetricType } from "../../src/network/proto/gen/common.ts";
+import { MetricsMasterClientService } from "../../src/network/proto/gen/metric_master.ts";
+import { openChannel } from "../../src/network/rpc/channel.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const FILE_BYTES = 2 * 1024 * 1024;

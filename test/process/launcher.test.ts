@@ -18,17 +18,17 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { EXIT } from "../../src/common/errors.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
 import {
   nodeDir,
   prepareFolders,
   readShape,
   writeRunFile,
   writeShape,
-} from "../../src/local/cluster_files.ts";
-import { freePortOffset } from "../../src/local/free_ports.ts";
-import { planNodes } from "../../src/local/plan.ts";
-import { readProcess } from "../../src/processes/process_table.ts";
+} from "../../src/tools/local/cluster_files.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
+import { planNodes } from "../../src/tools/local/plan.ts";
+import { readProcess } from "../../src/tools/processes/process_table.ts";
 
 const CLI = resolve("bin/rockpool");
 const MAIN = resolve("dist/main.js");

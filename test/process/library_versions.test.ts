@@ -8,10 +8,10 @@ import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
+import { isRockpoolError, RockpoolError } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
 import { closed } from "../../src/client/write/closed.ts";
-import { isRockpoolError, RockpoolError } from "../../src/common/errors.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;

@@ -10,16 +10,20 @@ import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
-import { loadConfiguration } from "../../src/conf/load.ts";
+import { loadConfiguration } from "../../src/base/conf/load.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
-import { prepareMaster } from "../../src/local/add_master.ts";
-import { existingCluster, type LocalParts, waitUntilServing } from "../../src/local/cluster.ts";
-import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
-import { freePortOffset } from "../../src/local/free_ports.ts";
-import type { LocalNode, NodeKind, LocalCluster as Processes } from "../../src/local/plan.ts";
-import { runningIdentity, stopNodes } from "../../src/local/processes.ts";
-import { askHealth, findLeader } from "../../src/processes/probe.ts";
-import { signalProcess } from "../../src/processes/process_table.ts";
+import { prepareMaster } from "../../src/tools/local/add_master.ts";
+import {
+  existingCluster,
+  type LocalParts,
+  waitUntilServing,
+} from "../../src/tools/local/cluster.ts";
+import { logFile, nodeConfDir, nodeDir } from "../../src/tools/local/cluster_files.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
+import type { LocalNode, NodeKind, LocalCluster as Processes } from "../../src/tools/local/plan.ts";
+import { runningIdentity, stopNodes } from "../../src/tools/local/processes.ts";
+import { askHealth, findLeader } from "../../src/tools/processes/probe.ts";
+import { signalProcess } from "../../src/tools/processes/process_table.ts";
 import { CLI, type CommandResult, runAsProcess, runCommand } from "./commands.ts";
 import { awaitStop, type TestSignal } from "./signals.ts";
 

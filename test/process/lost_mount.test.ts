@@ -8,9 +8,9 @@ import { execFileSync } from "node:child_process";
 import { closeSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { readMounts } from "../../src/base/world/mount_table.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { detach, mount } from "../../src/fuse/kernel/mount_point.ts";
-import { readMounts } from "../../src/world/mount_table.ts";
+import { detach, mount } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { nodeConfDir } from "../../src/local/cluster_files.ts";
+import { nodeConfDir } from "../../src/tools/local/cluster_files.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";
 

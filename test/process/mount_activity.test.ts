@@ -9,13 +9,13 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
-import { FileSystem } from "../../src/client/file_system.ts";
-import { PROFILE_NAME, type ProfileRecord } from "../../src/fuse/profile/records.ts";
 import {
   type ActivityReport,
   readBytesOf,
   type UsageRow,
-} from "../../src/telemetry/activity_report.ts";
+} from "../../src/base/telemetry/activity_report.ts";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { PROFILE_NAME, type ProfileRecord } from "../../src/front_ends/fuse/profile/records.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 import { reasonNotToMount } from "./this_host.ts";

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { chown, mkdir, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { allAclEntries } from "../../src/common/acl.ts";
+import { allAclEntries } from "../../src/base/common/acl.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

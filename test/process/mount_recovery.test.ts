@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, describe, type TestContext, test } from "node:test";
-import { HANDOVER_SIGNAL, StateFolder } from "../../src/fuse/recovery/state_folder.ts";
+import { HANDOVER_SIGNAL, StateFolder } from "../../src/front_ends/fuse/recovery/state_folder.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

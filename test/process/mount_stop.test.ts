@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { describe, test } from "node:test";
-import { mountAt } from "../../src/fuse/kernel/mount_point.ts";
+import { mountAt } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { mountAt } from "../../src/fuse/kernel/mount_point.ts";
+import { mountAt } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 /**

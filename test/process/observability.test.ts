@@ -9,7 +9,7 @@ import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { nodeDir } from "../../src/local/cluster_files.ts";
+import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 type Json = {

@@ -11,8 +11,8 @@ import { after, before, describe, test } from "node:test";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { ufsFileCommand } from "../../src/client/write/worker_write.ts";
-import { openChannel } from "../../src/rpc/channel.ts";
-import { writeBlockShape } from "../../src/rpc/write_messages.ts";
+import { openChannel } from "../../src/network/rpc/channel.ts";
+import { writeBlockShape } from "../../src/network/rpc/write_messages.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;

@@ -2,8 +2,9 @@
  * Our own client, which continuously writes small files, like the Java writer.
  * @module
  */
+
+import { messageOf } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { messageOf } from "../../src/common/errors.ts";
 import type { Acknowledged } from "./gaps.ts";
 import type { LocalCluster } from "./local_cluster.ts";
 

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, test } from "node:test";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-package-"));
 after(() => rmSync(folder, { recursive: true, force: true }));

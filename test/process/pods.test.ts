@@ -10,10 +10,10 @@ import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { messageOf } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { messageOf } from "../../src/common/errors.ts";
-import type { NodeKind } from "../../src/local/plan.ts";
-import { startNode } from "../../src/local/processes.ts";
+import type { NodeKind } from "../../src/tools/local/plan.ts";
+import { startNode } from "../../src/tools/local/processes.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const MASTERS = 3;

@@ -9,8 +9,8 @@ import { after, before, describe, type TestContext, test } from "node:test";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
-} from "../../src/proto/gen/sasl_server.ts";
-import { openChannel } from "../../src/rpc/channel.ts";
+} from "../../src/network/proto/gen/sasl_server.ts";
+import { openChannel } from "../../src/network/rpc/channel.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { OwnWriter } from "./own_writer.ts";

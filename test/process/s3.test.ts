@@ -29,10 +29,10 @@ import {
 } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/client/file_system.ts";
 import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
-import { encodeAttributes } from "../../src/s3/attributes.ts";
-import { ALGORITHMS } from "../../src/s3/checksums/digests.ts";
-import { Objects } from "../../src/s3/objects.ts";
-import { Uploads, type WantedPart } from "../../src/s3/uploads.ts";
+import { encodeAttributes } from "../../src/front_ends/s3/attributes.ts";
+import { ALGORITHMS } from "../../src/front_ends/s3/checksums/digests.ts";
+import { Objects } from "../../src/front_ends/s3/objects.ts";
+import { Uploads, type WantedPart } from "../../src/front_ends/s3/uploads.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 

@@ -19,7 +19,7 @@ import {
   type S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import { signV2 } from "../../src/s3/auth/signature_v2.ts";
+import { signV2 } from "../../src/front_ends/s3/auth/signature_v2.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 

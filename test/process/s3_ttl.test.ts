@@ -13,8 +13,8 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { copyTree } from "../../src/rest/copy_tree.ts";
-import { HIDDEN } from "../../src/s3/names.ts";
+import { copyTree } from "../../src/front_ends/rest/copy_tree.ts";
+import { HIDDEN } from "../../src/front_ends/s3/names.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 

@@ -18,8 +18,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { EXIT } from "../../src/common/errors.ts";
-import { nodeDir } from "../../src/local/cluster_files.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
+import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 describe("the tools of a shared journal", () => {

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { parsePath } from "../../src/base/common/path.ts";
 import type { FileStatus } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { DirectoryCache } from "../../src/client/session/directory_cache.ts";
-import { parsePath } from "../../src/common/path.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const COUNT = 200;

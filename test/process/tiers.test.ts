@@ -12,9 +12,9 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { nodeDir } from "../../src/local/cluster_files.ts";
-import { BlockMasterClientService, WorkerRange } from "../../src/proto/gen/block_master.ts";
-import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
+import { BlockMasterClientService, WorkerRange } from "../../src/network/proto/gen/block_master.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
+import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const MB = 1024 * 1024;

@@ -7,9 +7,9 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { readMounts } from "../../src/base/world/mount_table.ts";
 import { DISKS_FILE } from "../../src/daemon/journal/metastore_files.ts";
 import { FileSystem } from "../../src/library.ts";
-import { readMounts } from "../../src/world/mount_table.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

@@ -4,9 +4,9 @@
  * @module
  */
 import { createHash } from "node:crypto";
+import { aclEntryText } from "../../src/base/common/acl.ts";
 import type { FileStatus } from "../../src/client/file_status.ts";
 import type { FileSystem } from "../../src/client/file_system.ts";
-import { aclEntryText } from "../../src/common/acl.ts";
 
 const BASE_ENTRY = /^(default:)?(user|group|other)::/;
 

@@ -11,11 +11,11 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
+import { messageOf } from "../../src/base/common/errors.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { messageOf } from "../../src/common/errors.ts";
-import { nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
-import { BlockMasterClientService, WorkerRange } from "../../src/proto/gen/block_master.ts";
-import { MasterChannel } from "../../src/rpc/master_channel.ts";
+import { BlockMasterClientService, WorkerRange } from "../../src/network/proto/gen/block_master.ts";
+import { MasterChannel } from "../../src/network/rpc/master_channel.ts";
+import { nodeConfDir, nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const MB = 1024 * 1024;

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { ContainerClient } from "@azure/storage-blob";
-import { loadConfiguration } from "../../src/conf/load.ts";
+import { loadConfiguration } from "../../src/base/conf/load.ts";
 import { UnderStores } from "../../src/ufs/configured/under_stores.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import { testUnderFileSystem } from "../../src/ufs/under_file_system_contract.ts";

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, type TestContext, test } from "node:test";
+import { mixBits } from "../../src/base/common/placement.ts";
 import { type ConnectOptions, FileSystem } from "../../src/client/file_system.ts";
-import { mixBits } from "../../src/common/placement.ts";
 import { BUCKET, bucketSettings, ColdData, MiB } from "./cold_data.ts";
 import { DistantStore } from "./distant_store.ts";
 import { Fleet, type FleetHost, until } from "./fleet.ts";

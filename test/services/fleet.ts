@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
-import { freePortOffset } from "../../src/local/free_ports.ts";
+import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 
 const ROCKPOOL = resolve("bin/rockpool");
 const WAIT_MS = 120_000;

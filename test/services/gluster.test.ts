@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../src/common/errors.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
 import { LocalLogStore } from "../../src/ufs/local/local_log_store.ts";
 import { testLogStore } from "../../src/ufs/log_store_contract.ts";
 import { isolate } from "../process/isolation.ts";

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../src/common/errors.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
 import { HdfsLogStore } from "../../src/ufs/hdfs/hdfs_log_store.ts";
 import { pageAfter } from "../../src/ufs/hdfs/hdfs_pages.ts";
 import { HdfsUnderFileSystem } from "../../src/ufs/hdfs/hdfs_ufs.ts";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { createConfiguration } from "../../src/conf/configuration.ts";
+import { createConfiguration } from "../../src/base/conf/configuration.ts";
 import { UnderStores } from "../../src/ufs/configured/under_stores.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import { HdfsServers } from "./hdfs_servers.ts";

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
-import { orNull } from "../../src/common/or_null.ts";
+import { orNull } from "../../src/base/common/or_null.ts";
 import { answerTo, objectOf, textOf, WebHdfsClient } from "../../src/ufs/hdfs/webhdfs_client.ts";
 import type { HdfsServers } from "./hdfs_servers.ts";
 

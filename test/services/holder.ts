@@ -2,8 +2,8 @@
  * Holds an ephemeral node, is stopped by a signal, and reports what it believed when it continued.
  * @module
  */
-import { nodeWorld } from "../../src/world/node_world.ts";
-import { ZooKeeper } from "../../src/zookeeper/zookeeper.ts";
+import { nodeWorld } from "../../src/base/world/node_world.ts";
+import { ZooKeeper } from "../../src/consensus/zookeeper/zookeeper.ts";
 
 const [connect = "", timeout = ""] = process.argv.slice(2);
 const sessionTimeoutMs = Number(timeout);

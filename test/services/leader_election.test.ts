@@ -6,18 +6,18 @@
 import assert from "node:assert/strict";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../src/common/errors.ts";
-import type { Elector } from "../../src/ufs_journal/elector.ts";
-import { nodeWorld } from "../../src/world/node_world.ts";
-import type { World } from "../../src/world/ports.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
+import { nodeWorld } from "../../src/base/world/node_world.ts";
+import type { World } from "../../src/base/world/ports.ts";
+import type { Elector } from "../../src/consensus/ufs_journal/elector.ts";
 import {
   type ElectionEvent,
   LeaderElection,
   type LeaderElectionOptions,
-} from "../../src/zookeeper/leader_election.ts";
-import { readMasters } from "../../src/zookeeper/masters.ts";
-import { isZooKeeperError } from "../../src/zookeeper/protocol.ts";
-import { ZooKeeper } from "../../src/zookeeper/zookeeper.ts";
+} from "../../src/consensus/zookeeper/leader_election.ts";
+import { readMasters } from "../../src/consensus/zookeeper/masters.ts";
+import { isZooKeeperError } from "../../src/consensus/zookeeper/protocol.ts";
+import { ZooKeeper } from "../../src/consensus/zookeeper/zookeeper.ts";
 import { CutLine } from "./cut_line.ts";
 import { ZooKeeperServers } from "./zookeeper_servers.ts";
 

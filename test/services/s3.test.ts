@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { isRockpoolError, type StatusName } from "../../src/common/errors.ts";
+import { isRockpoolError, type StatusName } from "../../src/base/common/errors.ts";
 import { testLogStore } from "../../src/ufs/log_store_contract.ts";
 import { S3LogStore } from "../../src/ufs/s3/s3_log_store.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3/s3_ufs.ts";

@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../src/common/errors.ts";
-import { fileIdOf } from "../../src/common/ids.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import { fileIdOf } from "../../src/base/common/ids.ts";
 import { execute } from "../../src/master/leader/store_ops/store_calls.ts";
 import type { NamespaceView } from "../../src/master/model/inode_tree.ts";
 import type { IntentAction } from "../../src/master/model/intent.ts";

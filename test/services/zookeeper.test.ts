@@ -10,11 +10,15 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { build } from "esbuild";
-import { nodeWorld } from "../../src/world/node_world.ts";
-import { CREATOR_ALL, isZooKeeperError, PERMISSION } from "../../src/zookeeper/protocol.ts";
-import type { SessionState } from "../../src/zookeeper/session.ts";
-import type { WatchEvent } from "../../src/zookeeper/watches.ts";
-import { ZooKeeper } from "../../src/zookeeper/zookeeper.ts";
+import { nodeWorld } from "../../src/base/world/node_world.ts";
+import {
+  CREATOR_ALL,
+  isZooKeeperError,
+  PERMISSION,
+} from "../../src/consensus/zookeeper/protocol.ts";
+import type { SessionState } from "../../src/consensus/zookeeper/session.ts";
+import type { WatchEvent } from "../../src/consensus/zookeeper/watches.ts";
+import { ZooKeeper } from "../../src/consensus/zookeeper/zookeeper.ts";
 import { ZooKeeperServers } from "./zookeeper_servers.ts";
 
 const why = ZooKeeperServers.missing();

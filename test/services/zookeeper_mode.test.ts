@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { nodeDir } from "../../src/local/cluster_files.ts";
+import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { type Acknowledged, longestGapMs } from "../process/gaps.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { OwnWriter } from "../process/own_writer.ts";

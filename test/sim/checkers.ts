@@ -4,10 +4,13 @@
  * the run.
  * @module
  */
-import type { LogIndex, MemberId, Term } from "../../src/common/ids.ts";
-import type { CommittedEntry, StateMachine } from "../../src/journal/api/journal_system.ts";
+import type { LogIndex, MemberId, Term } from "../../src/base/common/ids.ts";
+import type {
+  CommittedEntry,
+  StateMachine,
+} from "../../src/consensus/journal/api/journal_system.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
 import type { ApplyResult } from "../../src/master/commands/apply.ts";
-import type { Message } from "../../src/raft/messages.ts";
 import type { MasterProcess } from "./node.ts";
 import type { Lane, Scheduler } from "./scheduler.ts";
 

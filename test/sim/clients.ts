@@ -7,9 +7,9 @@
  * @module
  */
 
-import { isRockpoolError } from "../../src/common/errors.ts";
-import type { InodeId, LogIndex } from "../../src/common/ids.ts";
-import { type Path, parsePath } from "../../src/common/path.ts";
+import { isRockpoolError } from "../../src/base/common/errors.ts";
+import type { InodeId, LogIndex } from "../../src/base/common/ids.ts";
+import { type Path, parsePath } from "../../src/base/common/path.ts";
 import type { Call, CreateFileOptions, Principal } from "../../src/master/model/api.ts";
 import { targetOf } from "../../src/master/model/inode_tree.ts";
 import type { Recorded } from "./linearizability.ts";

@@ -14,9 +14,12 @@
  * Every operation takes virtual time, and the process may die during it.
  * @module
  */
-import { RockpoolError } from "../../src/common/errors.ts";
-import type { JournalFile, JournalFileSystem } from "../../src/journal/log/file_system.ts";
-import type { FolderLockOptions } from "../../src/world/folder_lock.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import type { FolderLockOptions } from "../../src/base/world/folder_lock.ts";
+import type {
+  JournalFile,
+  JournalFileSystem,
+} from "../../src/consensus/journal/log/file_system.ts";
 import type { SimRandom } from "./random.ts";
 import { type Lane, type Scheduler, SimCrash } from "./scheduler.ts";
 

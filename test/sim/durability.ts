@@ -7,13 +7,16 @@
  * checked.
  * @module
  */
-import { messageOf } from "../../src/common/errors.ts";
-import type { JournalFile, JournalFileSystem } from "../../src/journal/log/file_system.ts";
-import type { Crc32c } from "../../src/journal/log/record.ts";
-import { recoverWal } from "../../src/journal/log/wal_recovery.ts";
-import { readIdentityFile } from "../../src/journal/members/journal_folder.ts";
-import { foundersIn } from "../../src/journal/thread/journal_session.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import { messageOf } from "../../src/base/common/errors.ts";
+import type {
+  JournalFile,
+  JournalFileSystem,
+} from "../../src/consensus/journal/log/file_system.ts";
+import type { Crc32c } from "../../src/consensus/journal/log/record.ts";
+import { recoverWal } from "../../src/consensus/journal/log/wal_recovery.ts";
+import { readIdentityFile } from "../../src/consensus/journal/members/journal_folder.ts";
+import { foundersIn } from "../../src/consensus/journal/thread/journal_session.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { FOLDER, type SimNode } from "./node.ts";
 import type { SimRandom } from "./random.ts";

@@ -4,7 +4,7 @@
  * expired files, and no others may be missing.
  * @module
  */
-import { type Path, parsePath } from "../../src/common/path.ts";
+import { type Path, parsePath } from "../../src/base/common/path.ts";
 import type { Principal } from "../../src/master/model/api.ts";
 import { ttlEnds } from "../../src/master/model/ttl_index.ts";
 import type { MasterProcess, SimNode } from "./node.ts";

@@ -6,8 +6,8 @@
  * the fault model never occur.
  * @module
  */
-import type { LogIndex } from "../../src/common/ids.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import type { LogIndex } from "../../src/base/common/ids.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
 import { soundDisk } from "./disk.ts";
 import type { Network } from "./network.ts";
 import type { MasterProcess, SimNode } from "./node.ts";

@@ -4,7 +4,8 @@
  * and the block master.
  * @module
  */
-import { isRockpoolError, messageOf } from "../../src/common/errors.ts";
+import { isRockpoolError, messageOf } from "../../src/base/common/errors.ts";
+import type { World } from "../../src/base/world/ports.ts";
 import type {
   ConnectThread,
   FromThread,
@@ -12,13 +13,13 @@ import type {
   JournalTimings,
   ReplicationLimits,
   ToThread,
-} from "../../src/journal/api/journal_protocol.ts";
-import type { StateMachine } from "../../src/journal/api/journal_system.ts";
-import type { JournalFileSystem } from "../../src/journal/log/file_system.ts";
-import type { Crc32c } from "../../src/journal/log/record.ts";
-import { formatFolder } from "../../src/journal/members/journal_folder.ts";
-import { ReplicatedJournal } from "../../src/journal/replicated_journal.ts";
-import { JournalCore } from "../../src/journal/thread/journal_thread.ts";
+} from "../../src/consensus/journal/api/journal_protocol.ts";
+import type { StateMachine } from "../../src/consensus/journal/api/journal_system.ts";
+import type { JournalFileSystem } from "../../src/consensus/journal/log/file_system.ts";
+import type { Crc32c } from "../../src/consensus/journal/log/record.ts";
+import { formatFolder } from "../../src/consensus/journal/members/journal_folder.ts";
+import { ReplicatedJournal } from "../../src/consensus/journal/replicated_journal.ts";
+import { JournalCore } from "../../src/consensus/journal/thread/journal_thread.ts";
 import type { ApplyResult } from "../../src/master/commands/apply.ts";
 import { createMasterState, type MasterState } from "../../src/master/commands/state_machine.ts";
 import {
@@ -26,7 +27,6 @@ import {
   type NamespaceServices,
 } from "../../src/master/namespace/file_system_master.ts";
 import { createBlockMaster, type SoftBlockMaster } from "../../src/master/workers/block_master.ts";
-import type { World } from "../../src/world/ports.ts";
 import { Disk, openDisk } from "./disk.ts";
 import type { SimRandom } from "./random.ts";
 import { Host, Lane, type Scheduler, SimCrash } from "./scheduler.ts";

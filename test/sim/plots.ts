@@ -12,9 +12,9 @@
  * | outdate | one follower is kept away until the others have trimmed what it needs; its fetch of a checkpoint is disturbed |
  * @module
  */
-import type { LogIndex } from "../../src/common/ids.ts";
-import { parsePath } from "../../src/common/path.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import type { LogIndex } from "../../src/base/common/ids.ts";
+import { parsePath } from "../../src/base/common/path.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
 import type { Network } from "./network.ts";
 import type { MasterProcess, SimNode } from "./node.ts";
 import type { SimRandom } from "./random.ts";

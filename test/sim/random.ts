@@ -3,7 +3,7 @@
  * stream, selected by name. So a change in one part does not affect the random numbers of others.
  * @module
  */
-import type { Random } from "../../src/world/ports.ts";
+import type { Random } from "../../src/base/world/ports.ts";
 
 function splitmix(state: number): () => number {
   let at = state >>> 0;

@@ -2,7 +2,7 @@
  * Rot: bits of written sectors flip, on the disk and in the page cache.
  * @module
  */
-import { dataOffsetOf } from "../../src/journal/log/segment_file.ts";
+import { dataOffsetOf } from "../../src/consensus/journal/log/segment_file.ts";
 import { type Disk, type DiskFile, SECTOR_BYTES } from "./disk.ts";
 import type { SimRandom } from "./random.ts";
 

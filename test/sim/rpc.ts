@@ -3,7 +3,7 @@
  * The caller always gets a result within its time limit.
  * @module
  */
-import { isRockpoolError, type StatusName } from "../../src/common/errors.ts";
+import { isRockpoolError, type StatusName } from "../../src/base/common/errors.ts";
 import type { MasterProcess, SimNode } from "./node.ts";
 import type { Lane } from "./scheduler.ts";
 

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { EXIT } from "../../src/common/errors.ts";
-import type { BlockId } from "../../src/common/ids.ts";
-import { openKernels } from "../../src/kernels/load.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
+import type { BlockId } from "../../src/base/common/ids.ts";
+import { openKernels } from "../../src/base/kernels/load.ts";
+import type { Message } from "../../src/consensus/raft/messages.ts";
 import { Violation } from "./checkers.ts";
 import { DurabilityCheck } from "./durability.ts";
 import { Mortals } from "./mortals.ts";

@@ -12,15 +12,15 @@
  * - A merged file contains exactly the original objects.
  * @module
  */
-import type { LogIndex } from "../../src/common/ids.ts";
-import type { Crc32c } from "../../src/journal/log/record.ts";
+import type { LogIndex } from "../../src/base/common/ids.ts";
+import type { Crc32c } from "../../src/consensus/journal/log/record.ts";
 import {
   decodeLogObject,
   endOf,
   follows,
   isFence,
   type LogEnd,
-} from "../../src/ufs_journal/log_object.ts";
+} from "../../src/consensus/ufs_journal/log_object.ts";
 
 const NAME = /^[0-9a-f]{16}\/(log|merged|checkpoint|passed)\/(.+)$/;
 const BEGINNING: LogEnd = { index: 0, epoch: 0, seal: null };

@@ -9,9 +9,13 @@
  * election can also be made to lie, for journals that trust no clock.)
  * @module
  */
-import { RockpoolError } from "../../src/common/errors.ts";
-import type { Candidate, Elector, ElectorListener } from "../../src/ufs_journal/elector.ts";
-import type { World } from "../../src/world/ports.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import type { World } from "../../src/base/world/ports.ts";
+import type {
+  Candidate,
+  Elector,
+  ElectorListener,
+} from "../../src/consensus/ufs_journal/elector.ts";
 import type { SimRandom } from "./random.ts";
 import type { Lane, Scheduler } from "./scheduler.ts";
 

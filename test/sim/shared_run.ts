@@ -5,13 +5,13 @@
  * the namespace.
  * @module
  */
-import { EXIT } from "../../src/common/errors.ts";
-import { openKernels } from "../../src/kernels/load.ts";
-import { Checkpoints } from "../../src/ufs_journal/checkpoints.ts";
-import { SharedObjects } from "../../src/ufs_journal/memory_log_store.ts";
-import { SharedJournalLoop } from "../../src/ufs_journal/shared_journal_loop.ts";
-import { UfsLog } from "../../src/ufs_journal/ufs_log.ts";
-import { verifyLog } from "../../src/ufs_journal/verify_log.ts";
+import { EXIT } from "../../src/base/common/errors.ts";
+import { openKernels } from "../../src/base/kernels/load.ts";
+import { Checkpoints } from "../../src/consensus/ufs_journal/checkpoints.ts";
+import { SharedObjects } from "../../src/consensus/ufs_journal/memory_log_store.ts";
+import { SharedJournalLoop } from "../../src/consensus/ufs_journal/shared_journal_loop.ts";
+import { UfsLog } from "../../src/consensus/ufs_journal/ufs_log.ts";
+import { verifyLog } from "../../src/consensus/ufs_journal/verify_log.ts";
 import { Violation } from "./checkers.ts";
 import { Network } from "./network.ts";
 import {

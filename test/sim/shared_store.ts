@@ -8,14 +8,14 @@
  * by name are always correct.
  * @module
  */
-import type { JournalFileSystem } from "../../src/journal/log/file_system.ts";
-import type { LogStore } from "../../src/ufs/log_store.ts";
+import type { JournalFileSystem } from "../../src/consensus/journal/log/file_system.ts";
 import {
   MemoryLogStore,
   type SharedObjects,
   type StoreCall,
   type StoreFate,
-} from "../../src/ufs_journal/memory_log_store.ts";
+} from "../../src/consensus/ufs_journal/memory_log_store.ts";
+import type { LogStore } from "../../src/ufs/log_store.ts";
 import type { SimRandom } from "./random.ts";
 import { type Lane, type Scheduler, SimCrash } from "./scheduler.ts";
 

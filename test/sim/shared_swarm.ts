@@ -3,7 +3,7 @@
  * behaviour of the store, clients, and faults.
  * @module
  */
-import type { MergeLimits } from "../../src/ufs_journal/checkpoints.ts";
+import type { MergeLimits } from "../../src/consensus/ufs_journal/checkpoints.ts";
 import type { ClientTraits } from "./clients.ts";
 import type { NetworkTraits } from "./network.ts";
 import type { NodeTraits } from "./node.ts";

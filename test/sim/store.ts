@@ -14,8 +14,8 @@ import type {
   KeyValueStore,
   KeyValueTransaction,
   RangeOptions,
-} from "../../src/kv/kv.ts";
-import { type ImageFiles, MemoryKeyValueStore } from "../../src/kv/memory_kv.ts";
+} from "../../src/base/kv/kv.ts";
+import { type ImageFiles, MemoryKeyValueStore } from "../../src/base/kv/memory_kv.ts";
 import { type Lane, SimCrash } from "./scheduler.ts";
 
 const FIRST = Uint8Array.of(0);

@@ -1,5 +1,5 @@
 /**
- * The masters' peer transport over the simulated network. The port in src/journal describes its
+ * The masters' peer transport over the simulated network. The port in src/consensus/journal describes its
  * guarantees.
  *
  * As with TCP there is one connection per direction, and data arrives in order or not at all. When
@@ -8,8 +8,8 @@
  * when it is sent (a full buffer), and the last messages of a replaced connection may arrive again.
  * @module
  */
-import { RockpoolError } from "../../src/common/errors.ts";
-import type { MemberId } from "../../src/common/ids.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import type { MemberId } from "../../src/base/common/ids.ts";
 import type {
   Answer,
   CheckpointChunk,
@@ -17,9 +17,9 @@ import type {
   PeerHandlers,
   PeerTransport,
   TransportOptions,
-} from "../../src/journal/api/peer_transport.ts";
-import { NOBODY } from "../../src/raft/membership.ts";
-import type { Membership, Message, Position } from "../../src/raft/messages.ts";
+} from "../../src/consensus/journal/api/peer_transport.ts";
+import { NOBODY } from "../../src/consensus/raft/membership.ts";
+import type { Membership, Message, Position } from "../../src/consensus/raft/messages.ts";
 import { type Network, Pipe } from "./network.ts";
 import type { SimRandom } from "./random.ts";
 import type { Lane } from "./scheduler.ts";

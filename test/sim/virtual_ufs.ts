@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../src/common/errors.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
 import {
   type Capabilities,
   type KnownDirectory,

@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { WorkerNetAddress } from "../../src/common/file_facts.ts";
-import type { BlockId, WorkerId } from "../../src/common/ids.ts";
-import { parsePath } from "../../src/common/path.ts";
+import type { WorkerNetAddress } from "../../src/base/common/file_facts.ts";
+import type { BlockId, WorkerId } from "../../src/base/common/ids.ts";
+import { parsePath } from "../../src/base/common/path.ts";
 import type { WorkerRegistration } from "../../src/master/model/api.ts";
 import type { MasterProcess, SimNode } from "./node.ts";
 import type { SimRandom } from "./random.ts";

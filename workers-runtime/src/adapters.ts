@@ -2,7 +2,7 @@
  * Files and directories in the shapes that data libraries expect.
  * @module
  */
-import type { EdgeStatus } from "../../src/edge/words.ts";
+import type { EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 

@@ -9,7 +9,7 @@
  * between the two. Long ranges come from the workers, where those can be reached.
  * @module
  */
-import { type Crc, FRAME, type Frame } from "../../src/edge/frame.ts";
+import { type Crc, FRAME, type Frame } from "../../src/front_ends/edge/frame.ts";
 import type {
   EdgeListing,
   EdgeRequest,
@@ -17,7 +17,7 @@ import type {
   Place,
   Range,
   ReadHead,
-} from "../../src/edge/words.ts";
+} from "../../src/front_ends/edge/words.ts";
 import { crcInTypeScript, crcOfModule } from "./crc.ts";
 import { EdgeError, unavailable } from "./edge_error.ts";
 import { type Fetch, HttpTransport } from "./http_transport.ts";

@@ -6,7 +6,7 @@
  * of 320 KiB, which never grows.
  * @module
  */
-import type { Crc } from "../../src/edge/frame.ts";
+import type { Crc } from "../../src/front_ends/edge/frame.ts";
 
 const POLYNOMIAL = 0x82f63b78;
 const COPY_IN = 0x10000;

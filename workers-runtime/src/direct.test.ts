@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { FRAME } from "../../src/edge/frame.ts";
-import { crc32c } from "../../src/kernels/fallback.ts";
+import { crc32c } from "../../src/base/kernels/fallback.ts";
+import { FRAME } from "../../src/front_ends/edge/frame.ts";
 import { type DirectOptions, readDirect } from "./direct.ts";
 import { clusterOf, failsWith, until } from "./fake_masters.ts";
 

@@ -7,7 +7,7 @@
  * stretch is verified. If a worker fails or is too slow, the data is read through the master.
  * @module
  */
-import type { EdgePlaces, EdgeStatus } from "../../src/edge/words.ts";
+import type { EdgePlaces, EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { patienceOf } from "./patience.ts";

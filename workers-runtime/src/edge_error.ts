@@ -2,7 +2,7 @@
  * Errors with the masters' status, message and remedy. Test `status`, and show the other two.
  * @module
  */
-import type { EdgeFailure } from "../../src/edge/words.ts";
+import type { EdgeFailure } from "../../src/front_ends/edge/words.ts";
 
 export class EdgeError extends Error {
   /** A gRPC status: NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE, … */

@@ -4,14 +4,19 @@
  * @module
  */
 
-import { MemoryFiles } from "../../src/edge/edge_fixture.ts";
-import { CLOSE } from "../../src/edge/frame.ts";
-import { MemoryBudget } from "../../src/edge/memory_budget.ts";
-import { EDGE_LIMITS, type EdgeChange, type EdgeWire, edgeCounters } from "../../src/edge/ports.ts";
-import { EdgeSession } from "../../src/edge/session.ts";
-import { identify, parseTokens } from "../../src/edge/tokens.ts";
-import { Watches } from "../../src/edge/watches.ts";
-import { crc32c } from "../../src/kernels/fallback.ts";
+import { crc32c } from "../../src/base/kernels/fallback.ts";
+import { MemoryFiles } from "../../src/front_ends/edge/edge_fixture.ts";
+import { CLOSE } from "../../src/front_ends/edge/frame.ts";
+import { MemoryBudget } from "../../src/front_ends/edge/memory_budget.ts";
+import {
+  EDGE_LIMITS,
+  type EdgeChange,
+  type EdgeWire,
+  edgeCounters,
+} from "../../src/front_ends/edge/ports.ts";
+import { EdgeSession } from "../../src/front_ends/edge/session.ts";
+import { identify, parseTokens } from "../../src/front_ends/edge/tokens.ts";
+import { Watches } from "../../src/front_ends/edge/watches.ts";
 import { type ClientOptions, RockpoolClient, type Runtime } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import type { Socket } from "./session.ts";

@@ -5,9 +5,9 @@
  * the leader, and which older clusters have, too.
  * @module
  */
-import { type Crc, PROTOCOL_VERSION } from "../../src/edge/frame.ts";
-import { documentStretch, STRETCHES_TYPE } from "../../src/edge/stretches.ts";
-import type { Place, SingleAnswer } from "../../src/edge/words.ts";
+import { type Crc, PROTOCOL_VERSION } from "../../src/front_ends/edge/frame.ts";
+import { documentStretch, STRETCHES_TYPE } from "../../src/front_ends/edge/stretches.ts";
+import type { Place, SingleAnswer } from "../../src/front_ends/edge/words.ts";
 import { EdgeError, errorOf, unavailable } from "./edge_error.ts";
 import type { KnownCluster } from "./known_cluster.ts";
 import { type Patience, patienceOf } from "./patience.ts";

@@ -17,7 +17,7 @@ export type {
   EdgeListing,
   EdgeStatus,
   Range,
-} from "../../src/edge/words.ts";
+} from "../../src/front_ends/edge/words.ts";
 export {
   type OpenFileOptions,
   openFile,

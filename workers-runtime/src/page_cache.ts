@@ -8,7 +8,7 @@
  * again for cached pages.
  * @module
  */
-import type { EdgeStatus } from "../../src/edge/words.ts";
+import type { EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { statusToRead } from "./status_to_read.ts";

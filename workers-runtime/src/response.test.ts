@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../src/common/errors.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
 import { clusterOf, until } from "./fake_masters.ts";
 import { respond } from "./response.ts";
 

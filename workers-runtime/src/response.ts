@@ -1,6 +1,6 @@
 /**
  * Answers HTTP requests with files, as a web server does: conditions, ranges, stored headers, CORS,
- * and index and error pages. The rules are in `src/edge/http_rules.ts`. The master applies them, too,
+ * and index and error pages. The rules are in `src/front_ends/edge/http_rules.ts`. The master applies them, too,
  * so that the first request brings the right bytes.
  * @module
  */
@@ -13,8 +13,8 @@ import {
   preflightHeaders,
   type Span,
   selectionOf,
-} from "../../src/edge/http_rules.ts";
-import type { Selection } from "../../src/edge/words.ts";
+} from "../../src/front_ends/edge/http_rules.ts";
+import type { Selection } from "../../src/front_ends/edge/words.ts";
 import type { Opened, RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { bodyStream } from "./response_body.ts";

@@ -3,7 +3,7 @@
  * version and the next byte. It follows a failure, or the last of the places that an answer named.
  * @module
  */
-import type { Place, ReadHead, Selection } from "../../src/edge/words.ts";
+import type { Place, ReadHead, Selection } from "../../src/front_ends/edge/words.ts";
 import { EdgeError, unavailable } from "./edge_error.ts";
 import type { Patience } from "./patience.ts";
 

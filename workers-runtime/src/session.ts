@@ -14,8 +14,8 @@ import {
   FRAME,
   type Frame,
   PROTOCOL_VERSION,
-} from "../../src/edge/frame.ts";
-import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/edge/words.ts";
+} from "../../src/front_ends/edge/frame.ts";
+import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/front_ends/edge/words.ts";
 import { type EdgeError, errorOf, unavailable } from "./edge_error.ts";
 import type { Patience } from "./patience.ts";
 
@@ -39,7 +39,7 @@ const text = new TextDecoder();
 const bytesOf = (document: unknown) => new TextEncoder().encode(JSON.stringify(document));
 
 /**
- * Parses the JSON of a frame. The checksum was verified, so the master's types (src/edge/words.ts)
+ * Parses the JSON of a frame. The checksum was verified, so the master's types (src/front_ends/edge/words.ts)
  * hold.
  */
 export function documentOf<T>({ payload }: Pick<Frame, "payload">): T {

@@ -1,6 +1,6 @@
 /**
  * Makes tokens and links with the cluster's secret, without asking the cluster. Whoever has the
- * secret can act as any user, so keep it on servers. `src/edge/tokens.ts` has the format.
+ * secret can act as any user, so keep it on servers. `src/front_ends/edge/tokens.ts` has the format.
  * @module
  */
 import { EdgeError } from "./edge_error.ts";

@@ -2,7 +2,7 @@
  * The status of a file for those who work out from its length what to read.
  * @module
  */
-import type { EdgePlaces, EdgeStatus } from "../../src/edge/words.ts";
+import type { EdgePlaces, EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 

@@ -1,13 +1,13 @@
 /**
- * Reads an HTTP body of checksummed stretches (`src/edge/stretches.ts`).
+ * Reads an HTTP body of checksummed stretches (`src/front_ends/edge/stretches.ts`).
  * @module
  */
-import type { Crc } from "../../src/edge/frame.ts";
+import type { Crc } from "../../src/front_ends/edge/frame.ts";
 import {
   ChecksummedChunkReader,
   type Memory,
   STRETCH_HEADER_BYTES,
-} from "../../src/edge/stretches.ts";
+} from "../../src/front_ends/edge/stretches.ts";
 import { unavailable } from "./edge_error.ts";
 import type { Patience } from "./patience.ts";
 

@@ -2,8 +2,8 @@
  * Sends the body of a `write`, as fast as the master gives credit.
  * @module
  */
-import { FRAME } from "../../src/edge/frame.ts";
-import type { EdgeStatus, Welcome } from "../../src/edge/words.ts";
+import { FRAME } from "../../src/front_ends/edge/frame.ts";
+import type { EdgeStatus, Welcome } from "../../src/front_ends/edge/words.ts";
 import { EdgeError } from "./edge_error.ts";
 import type { Patience } from "./patience.ts";
 import { documentOf, NOTHING, type Session } from "./session.ts";

@@ -2,8 +2,8 @@
  * Watches a file, a directory, or everything below one for changes.
  * @module
  */
-import { FRAME, type Frame } from "../../src/edge/frame.ts";
-import type { EdgeEvent } from "../../src/edge/words.ts";
+import { FRAME, type Frame } from "../../src/front_ends/edge/frame.ts";
+import type { EdgeEvent } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { documentOf } from "./session.ts";
 

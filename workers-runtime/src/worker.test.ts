@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { RockpoolError } from "../../src/common/errors.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
 import { clusterOf, TOKEN, until } from "./fake_masters.ts";
 import worker from "./worker.ts";
 

@@ -6,7 +6,7 @@
  * `overwrite` is sent only once. If its connection breaks, it fails with UNKNOWN.
  * @module
  */
-import type { EdgeStatus } from "../../src/edge/words.ts";
+import type { EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { type Source, Upload } from "./upload.ts";

@@ -4,23 +4,23 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { MetricType } from "../../proto/gen/common.ts";
-import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
-import { MetaMasterClientService } from "../../proto/gen/meta_master.ts";
-import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import type { ActivityQuery, ActivityReport } from "../../base/telemetry/activity_report.ts";
+import type { HealthReport } from "../../base/telemetry/health_report.ts";
+import { BlockMasterClientService } from "../../network/proto/gen/block_master.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { MetricType } from "../../network/proto/gen/common.ts";
+import { FileSystemMasterClientService } from "../../network/proto/gen/file_system_master.ts";
+import { MetaMasterClientService } from "../../network/proto/gen/meta_master.ts";
+import { MetricsMasterClientService } from "../../network/proto/gen/metric_master.ts";
 import {
   ClusterActivity,
   type GetOnlyCopiesResponse,
   type GetStoreChangesResponse,
   type StoreChange,
   UnderStoreAdmin,
-} from "../../proto/gen/rockpool_internal.ts";
-import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
-import type { HealthReport } from "../../telemetry/health_report.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
 import type { MasterPort, WorkerPort } from "../ports.ts";
 
 export type MetricValue = {

@@ -6,18 +6,18 @@
  * leader.
  * @module
  */
-import { ignoring, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { HostPort } from "../../conf/key_spec.ts";
-import { JournalMasterClientService } from "../../proto/gen/journal_master.ts";
-import { MetaMasterClientService } from "../../proto/gen/meta_master.ts";
+import { ignoring, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { HostPort } from "../../base/conf/key_spec.ts";
+import { retry, sleep } from "../../base/world/waiting.ts";
+import { JournalMasterClientService } from "../../network/proto/gen/journal_master.ts";
+import { MetaMasterClientService } from "../../network/proto/gen/meta_master.ts";
 import {
   JournalAdmin,
   type RaftMember,
   type RaftReport,
-} from "../../proto/gen/rockpool_internal.ts";
-import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
-import { MasterChannel } from "../../rpc/master_channel.ts";
-import { retry, sleep } from "../../world/waiting.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { type Credentials, openChannel, type RpcChannel } from "../../network/rpc/channel.ts";
+import { MasterChannel } from "../../network/rpc/master_channel.ts";
 
 const LOOK_MS = 1500;
 /** As Alluxio's command. */

@@ -2,11 +2,11 @@
  * Load jobs: workers fetch all files below a path in the background, directed by the masters.
  * @module
  */
-import { parsePath } from "../../common/path.ts";
+import { parsePath } from "../../base/common/path.ts";
 import {
   FileSystemMasterClientService,
   JobProgressReportFormat,
-} from "../../proto/gen/file_system_master.ts";
+} from "../../network/proto/gen/file_system_master.ts";
 import type { CallOptions } from "../options.ts";
 import type { MasterPort } from "../ports.ts";
 

@@ -2,8 +2,12 @@
  * Tokens by which users and programs log in.
  * @module
  */
-import { LoginTokens as Service, type TokenFacts } from "../../proto/gen/rockpool_internal.ts";
-import { loginTokenHash, newLoginToken } from "../../world/login_token.ts";
+
+import { loginTokenHash, newLoginToken } from "../../base/world/login_token.ts";
+import {
+  LoginTokens as Service,
+  type TokenFacts,
+} from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions } from "../options.ts";
 import type { MasterPort } from "../ports.ts";
 

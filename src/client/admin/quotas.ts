@@ -2,7 +2,7 @@
  * Quotas of folders and users.
  * @module
  */
-import { type QuotaFacts, Quotas as Service } from "../../proto/gen/rockpool_internal.ts";
+import { type QuotaFacts, Quotas as Service } from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions } from "../options.ts";
 import type { MasterPort } from "../ports.ts";
 

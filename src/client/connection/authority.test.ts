@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import {
   configuredMasters,
   parseAuthority,

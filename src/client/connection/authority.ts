@@ -9,7 +9,7 @@
  *     alluxio://zk@h:2181/p ZooKeeper knows the masters
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 
 export type Authority =
   | { readonly kind: "none" }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { MasterClient } from "../master_client.ts";
 import { connectMasters } from "./connections.ts";
 

@@ -4,19 +4,23 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { type CallTracer, callTracer } from "../../rpc/call_trace.ts";
-import type { ChannelOptions } from "../../rpc/channel.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { type CallTracer, callTracer } from "../../network/rpc/call_trace.ts";
+import type { ChannelOptions } from "../../network/rpc/channel.ts";
 import {
   type BidiCall,
   type Credentials,
   openChannel,
   type RpcChannel,
-} from "../../rpc/channel.ts";
-import { ChannelSet } from "../../rpc/channel_set.ts";
-import { MasterChannel, type MasterInquiry, type RetryListener } from "../../rpc/master_channel.ts";
-import type { MethodShape } from "../../rpc/service.ts";
+} from "../../network/rpc/channel.ts";
+import { ChannelSet } from "../../network/rpc/channel_set.ts";
+import {
+  MasterChannel,
+  type MasterInquiry,
+  type RetryListener,
+} from "../../network/rpc/master_channel.ts";
+import type { MethodShape } from "../../network/rpc/service.ts";
 import type { ConnectOptions } from "../options.ts";
 import type { MasterPort, Signal, WorkerPort } from "../ports.ts";
 import { addressKey, connectHost } from "../workers/block_policy.ts";

@@ -3,8 +3,8 @@
  * function that asks for them.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { MasterInquiry } from "../../rpc/master_channel.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { MasterInquiry } from "../../network/rpc/master_channel.ts";
 import {
   configuredMasters,
   type PropertyReader,

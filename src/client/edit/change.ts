@@ -2,9 +2,9 @@
  * The bytes that an append or a patch changes, and how they make up each new block.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import type { DeriveBlockRequestInit, EditedRange } from "../../proto/gen/edits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import type { DeriveBlockRequestInit, EditedRange } from "../../network/proto/gen/edits.ts";
 
 /** Bytes that need not be in memory. Replicas and retries read them again. */
 export type ContentSource = {

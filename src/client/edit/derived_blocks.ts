@@ -3,11 +3,11 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { isBlockStored } from "../../common/revisions.ts";
-import { BlockEdits, type PlannedBlock } from "../../proto/gen/edits.ts";
-import { throwIfAborted, within } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { isBlockStored } from "../../base/common/revisions.ts";
+import { throwIfAborted, within } from "../../base/world/waiting.ts";
+import { BlockEdits, type PlannedBlock } from "../../network/proto/gen/edits.ts";
 import type { ClientContext } from "../context.ts";
 import { blockLocationsOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";

@@ -6,13 +6,13 @@
  * @module
  */
 
-import { backoffMs } from "../../common/backoff.ts";
-import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { orNull } from "../../common/or_null.ts";
-import { EDIT_LEASE_MS } from "../../common/revisions.ts";
-import { type BeginEditResponse, FileEdits } from "../../proto/gen/edits.ts";
-import { sleep } from "../../world/waiting.ts";
+import { backoffMs } from "../../base/common/backoff.ts";
+import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import { EDIT_LEASE_MS } from "../../base/common/revisions.ts";
+import { sleep } from "../../base/world/waiting.ts";
+import { type BeginEditResponse, FileEdits } from "../../network/proto/gen/edits.ts";
 import type { Defaults } from "../built_in.ts";
 import { type ClientContext, signalOf } from "../context.ts";
 import { fileStatusOf } from "../decode.ts";

@@ -12,20 +12,20 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { mark } from "../../common/marks.ts";
-import { orNull } from "../../common/or_null.ts";
-import { byOwnership } from "../../common/placement.ts";
-import { isBlockStored } from "../../common/revisions.ts";
-import { isDamagedInStore } from "../../common/store_damage.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { mark } from "../../base/common/marks.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import { byOwnership } from "../../base/common/placement.ts";
+import { isBlockStored } from "../../base/common/revisions.ts";
+import { isDamagedInStore } from "../../base/common/store_damage.ts";
+import { sleep, throwIfAborted } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
-import { BlockChunks } from "../../rpc/block_chunks.ts";
-import { readBlockCall } from "../../rpc/read_messages.ts";
-import { CHECK_MS } from "../../rpc/worker_liveness.ts";
-import { sleep, throwIfAborted } from "../../world/waiting.ts";
+import type { OpenUfsBlockOptionsInit } from "../../network/proto/gen/protocol.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
+import { BlockChunks } from "../../network/rpc/block_chunks.ts";
+import { readBlockCall } from "../../network/rpc/read_messages.ts";
+import { CHECK_MS } from "../../network/rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
 import type { BlockLocation, FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";

@@ -9,8 +9,8 @@
  */
 
 import { setMaxListeners } from "node:events";
+import { throwIfAborted } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { throwIfAborted } from "../../world/waiting.ts";
 import type { Signal } from "../ports.ts";
 import type { BlockReader } from "./block_read.ts";
 import type { Chunks } from "./buffered_chunks.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 

@@ -6,7 +6,7 @@
  * are long only while streams are fast.
  * @module
  */
-import { LONG_CHUNK_BYTES } from "../../common/limits.ts";
+import { LONG_CHUNK_BYTES } from "../../base/common/limits.ts";
 
 /** A long chunk must take no more than this. */
 const CHUNK_MS = 150;

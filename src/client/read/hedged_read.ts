@@ -5,7 +5,7 @@
  */
 
 import type { Payload } from "../../data_plane/payload.ts";
-import type { ChunkStream } from "../../rpc/block_chunks.ts";
+import type { ChunkStream } from "../../network/rpc/block_chunks.ts";
 import type { Signal } from "../ports.ts";
 
 export type ReadEvent<Source> = { readonly source: Source } & (

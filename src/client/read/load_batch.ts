@@ -5,12 +5,15 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring } from "../../common/errors.ts";
-import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { BlockPrefetch, type PrefetchedBlockInit } from "../../proto/gen/rockpool_internal.ts";
-import { Semaphore } from "../../world/concurrency.ts";
-import { abortable } from "../../world/waiting.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import { Semaphore } from "../../base/world/concurrency.ts";
+import { abortable } from "../../base/world/waiting.ts";
+import {
+  BlockPrefetch,
+  type PrefetchedBlockInit,
+} from "../../network/proto/gen/rockpool_internal.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { FakeCluster } from "../../../test/fake_cluster.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { FileSystem } from "../file_system.ts";
 
 const KB = 1024;

@@ -7,11 +7,11 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
-import { abortable, throwIfAborted } from "../../world/waiting.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
+import { abortable, throwIfAborted } from "../../base/world/waiting.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileBlock, FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";

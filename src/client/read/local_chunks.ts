@@ -3,13 +3,13 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { within } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import type { BlockRequest, ChunkStream } from "../../rpc/block_chunks.ts";
-import { within } from "../../world/waiting.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import type { BlockRequest, ChunkStream } from "../../network/rpc/block_chunks.ts";
 import type { ClientContext } from "../context.ts";
 
 export class LocalChunks implements ChunkStream {

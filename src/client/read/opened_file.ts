@@ -4,11 +4,11 @@
  */
 
 import { Readable } from "node:stream";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { copyBytes, copyOf } from "../../base/kernels/copy_bytes.ts";
+import { throwIfAborted } from "../../base/world/waiting.ts";
 import { type Payload, releaseAll } from "../../data_plane/payload.ts";
-import { copyBytes, copyOf } from "../../kernels/copy_bytes.ts";
-import { throwIfAborted } from "../../world/waiting.ts";
 import { checkedRange } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";

@@ -5,9 +5,12 @@
  * fetches more than twice its bytes. In a shuffled epoch, 1/e of the reads wait for the store.
  * @module
  */
-import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { byOwnership } from "../../common/placement.ts";
-import { BlockPrefetch, type PrefetchedBlockInit } from "../../proto/gen/rockpool_internal.ts";
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import { byOwnership } from "../../base/common/placement.ts";
+import {
+  BlockPrefetch,
+  type PrefetchedBlockInit,
+} from "../../network/proto/gen/rockpool_internal.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { WorkerView } from "../workers/block_policy.ts";

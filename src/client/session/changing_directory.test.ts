@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { parsePath } from "../../common/path.ts";
+import { parsePath } from "../../base/common/path.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import type { MasterPort } from "../ports.ts";

@@ -2,7 +2,7 @@
  * A session that is opened on demand, and again after it has expired.
  * @module
  */
-import { SingleFlight } from "../../world/concurrency.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
 import type { Session } from "./session.ts";
 
 export class CurrentSession {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { parsePath } from "../../base/common/path.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryCache } from "./directory_cache.ts";
 import { LeasedPage } from "./leased_page.ts";

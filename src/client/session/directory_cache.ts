@@ -7,13 +7,13 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring } from "../../common/errors.ts";
-import { RENEWALS_MAX } from "../../common/limits.ts";
-import { mark } from "../../common/marks.ts";
-import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
-import { LISTING, pagesOf } from "../../common/recalled_paths.ts";
-import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../common/renewal_policy.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import { RENEWALS_MAX } from "../../base/common/limits.ts";
+import { mark } from "../../base/common/marks.ts";
+import { childOf, nameOf, type Path, parentOf } from "../../base/common/path.ts";
+import { LISTING, pagesOf } from "../../base/common/recalled_paths.ts";
+import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../base/common/renewal_policy.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryLease } from "./directory_lease.ts";

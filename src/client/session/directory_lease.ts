@@ -3,8 +3,8 @@
  * @module
  */
 
-import { mark } from "../../common/marks.ts";
-import { RenewalPolicy } from "../../common/renewal_policy.ts";
+import { mark } from "../../base/common/marks.ts";
+import { RenewalPolicy } from "../../base/common/renewal_policy.ts";
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 

@@ -3,15 +3,15 @@
  * it is needed. So a file of a dataset takes about 150 bytes.
  * @module
  */
-import { blockIdOf, containerIdOf, type InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { plainFacts } from "../../common/posix.ts";
-import { FileInfo } from "../../proto/gen/file_system_master.ts";
+import { blockIdOf, containerIdOf, type InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { plainFacts } from "../../base/common/posix.ts";
+import { FileInfo } from "../../network/proto/gen/file_system_master.ts";
 import {
   ChildRow,
   type LeaseDirectoryResponse,
   type SimilarFile,
-} from "../../proto/gen/sessions.ts";
+} from "../../network/proto/gen/sessions.ts";
 import { fileStatusOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";
 import { PrefetchPlan } from "../read/prefetch.ts";

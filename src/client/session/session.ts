@@ -6,12 +6,12 @@
  * @module
  */
 
-import { hasReason } from "../../common/errors.ts";
-import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
-import { mark } from "../../common/marks.ts";
-import { pagesAbove } from "../../common/recalled_paths.ts";
-import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
-import { settlesWithin, sleepUnlessAborted } from "../../world/waiting.ts";
+import { hasReason } from "../../base/common/errors.ts";
+import { OPEN_BLOCKS_MAX } from "../../base/common/limits.ts";
+import { mark } from "../../base/common/marks.ts";
+import { pagesAbove } from "../../base/common/recalled_paths.ts";
+import { settlesWithin, sleepUnlessAborted } from "../../base/world/waiting.ts";
+import { ClientSessions, type HeartbeatResponse } from "../../network/proto/gen/sessions.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort } from "../ports.ts";
 import type { Announcement } from "./guard.ts";

@@ -9,10 +9,10 @@
  */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { hasReason, ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type LockRange, TO_END } from "../../common/file_lock.ts";
-import { ClientSessions, LeasePurpose } from "../../proto/gen/sessions.ts";
-import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+import { hasReason, ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type LockRange, TO_END } from "../../base/common/file_lock.ts";
+import { ClientSessions, LeasePurpose } from "../../network/proto/gen/sessions.ts";
+import { lockFromWire, lockToWire } from "../../network/rpc/wire_lock.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort, Signal } from "../ports.ts";
 import { LeasedPage } from "./leased_page.ts";

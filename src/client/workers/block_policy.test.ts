@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { addressKey, readSources, type WorkerView, workerForWrite } from "./block_policy.ts";
 
 const MB = 1024 * 1024;

@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { byOwnership } from "../../common/placement.ts";
-import { type Ejectable, preferHealthy } from "../../common/worker_faults.ts";
-import type { Random } from "../../world/ports.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { byOwnership } from "../../base/common/placement.ts";
+import { type Ejectable, preferHealthy } from "../../base/common/worker_faults.ts";
+import type { Random } from "../../base/world/ports.ts";
 
 export type WorkerView = Ejectable & {
   readonly id: bigint;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { FakeCluster, type FakeWorker, until } from "../../../test/fake_cluster.ts";
 import { TcpProxy } from "../../../test/fakes/proxy.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { FileSystem } from "../file_system.ts";
 
 /** Longer than any test, so that only hedging ends a wait. */

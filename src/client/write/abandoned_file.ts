@@ -2,8 +2,8 @@
  * Keeps what a killed client has written of a file.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { parsePath } from "../../base/common/path.ts";
 import type { FileStatus, WriteType } from "../file_status.ts";
 import type { MasterClient } from "../master_client.ts";
 import type { WrittenBlock } from "../master_options.ts";

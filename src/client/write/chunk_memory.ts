@@ -3,7 +3,7 @@
  * @module
  */
 
-import { invariant } from "../../common/invariant.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type { ReplayMemory } from "./replay_memory.ts";
 

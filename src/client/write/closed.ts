@@ -3,7 +3,7 @@
  * @module
  */
 import type { Writable } from "node:stream";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 
 /** Resolves when a stream that failed, or was destroyed, has cleaned up. */
 export async function closed(stream: Writable): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { CopiedWrite } from "./copied_write.ts";
 import { blockCommand } from "./worker_write.ts";

@@ -5,8 +5,8 @@
  * with fewer, as in HDFS. Only its last copy waits for a worker, and only that one's error ends it.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import type { ClientContext } from "../context.ts";
 import { addressKey, type WorkerView } from "../workers/block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";

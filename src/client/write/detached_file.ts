@@ -3,8 +3,8 @@
  * only the holder can read them. Another process of the same user can take the lease over.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { orNull } from "../../common/or_null.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { orNull } from "../../base/common/or_null.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileBlock, FileStatus } from "../file_status.ts";
 import { OpenedFile } from "../read/opened_file.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SSE_S3 } from "../../common/encryption.ts";
+import { SSE_S3 } from "../../base/common/encryption.ts";
 import { requireEncryption } from "./encrypted_writes.ts";
 import { ufsFileCommand } from "./worker_write.ts";
 

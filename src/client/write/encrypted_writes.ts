@@ -2,7 +2,12 @@
  * Keeps a file that asks for server-side encryption from reaching its bucket with less.
  * @module
  */
-import { cannotEncrypt, type ServerEncryption, SSE_S3, usesKms } from "../../common/encryption.ts";
+import {
+  cannotEncrypt,
+  type ServerEncryption,
+  SSE_S3,
+  usesKms,
+} from "../../base/common/encryption.ts";
 import type { FileStatus, WriteType } from "../file_status.ts";
 
 /** Other stores have no such encryption, and the stream reports none. */

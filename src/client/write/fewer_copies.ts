@@ -4,7 +4,7 @@
  * Node's warnings reach standard error in every program, and `process.on("warning")`.
  * @module
  */
-import { visible } from "../../common/visible.ts";
+import { visible } from "../../base/common/visible.ts";
 
 const WARN_EVERY_MS = 60_000;
 

@@ -10,10 +10,10 @@
 
 import { addAbortSignal, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
-import { needsLeases, notTheWrittenFile } from "../../common/written_file_error.ts";
-import { settlesWithin, within } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { parsePath } from "../../base/common/path.ts";
+import { needsLeases, notTheWrittenFile } from "../../base/common/written_file_error.ts";
+import { settlesWithin, within } from "../../base/world/waiting.ts";
 import { checked } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import { type Patch, patchChange } from "../edit/change.ts";

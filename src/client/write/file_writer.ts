@@ -8,19 +8,19 @@
  * @module
  */
 
-import type { ServerEncryption } from "../../common/encryption.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { parentOf, parsePath } from "../../common/path.ts";
-import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
-import { decodeReceipt } from "../../common/staging.ts";
-import { formatSize } from "../../common/units.ts";
-import { blocksForgotten } from "../../common/written_file_error.ts";
+import type { ServerEncryption } from "../../base/common/encryption.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { parentOf, parsePath } from "../../base/common/path.ts";
+import { isQuotaExceeded, quotaExceeded } from "../../base/common/quota_error.ts";
+import { decodeReceipt } from "../../base/common/staging.ts";
+import { formatSize } from "../../base/common/units.ts";
+import { blocksForgotten } from "../../base/common/written_file_error.ts";
+import { throwIfAborted } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Gatherer } from "../../data_plane/gatherer.ts";
-import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
-import { throwIfAborted } from "../../world/waiting.ts";
+import type { WriteRequestCommandInit } from "../../network/proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
 import type { Change } from "../edit/change.ts";
 import { amend } from "../edit/file_edit.ts";

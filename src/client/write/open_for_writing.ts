@@ -2,8 +2,8 @@
  * Creates a file on the masters. Those without write leases take a staged file for a plain one.
  * @module
  */
-import { hasReason, isRockpoolError } from "../../common/errors.ts";
-import { needsLeases } from "../../common/written_file_error.ts";
+import { hasReason, isRockpoolError } from "../../base/common/errors.ts";
+import { needsLeases } from "../../base/common/written_file_error.ts";
 import type { ClientContext } from "../context.ts";
 import type { CreatedFile, CreateFileOptions } from "../master_options.ts";
 import type { Signal } from "../ports.ts";

@@ -3,7 +3,7 @@
  * worker if the first one is lost. Pure.
  * @module
  */
-import { invariant } from "../../common/invariant.ts";
+import { invariant } from "../../base/common/invariant.ts";
 
 /** Four blocks of the default size. */
 const MEMORY_BYTES = 256 * 1024 * 1024;

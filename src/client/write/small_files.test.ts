@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { writeReplayable } from "./small_files.ts";
 
 test("a small file is written again, once, only if its lost lease was lazy", async () => {

@@ -3,8 +3,8 @@
  * published, and may lose it before, so the writer must be able to start over.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { INLINE_BYTES_MAX } from "../../common/staging.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
 import type { CreateFileOptions } from "../options.ts";
 
 export type LeaseOptions = Pick<CreateFileOptions, "replay">;

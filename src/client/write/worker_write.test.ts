@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { markFullStore } from "../../common/full_store.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { markFullStore } from "../../base/common/full_store.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { RequestType } from "../../proto/gen/block_worker.ts";
+import { RequestType } from "../../network/proto/gen/block_worker.ts";
 import { blockCommand, PlacedWrite } from "./worker_write.ts";
 import { contextWith, streamTo, writeChunkTo } from "./write_fixture.ts";
 

@@ -11,20 +11,20 @@
  * @module
  */
 
-import { type ServerEncryption, usesKms } from "../../common/encryption.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { isFullStore } from "../../common/full_store.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { isQuotaExceeded } from "../../common/quota_error.ts";
+import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { isFullStore } from "../../base/common/full_store.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { isQuotaExceeded } from "../../base/common/quota_error.ts";
+import { sleep, throwIfAborted, within } from "../../base/world/waiting.ts";
 import {
   RequestType,
   type WriteRequestCommandInit,
   type WriteResponse,
-} from "../../proto/gen/block_worker.ts";
-import type { BidiCall } from "../../rpc/channel.ts";
-import { type WriteMessageInit, writeBlockShape } from "../../rpc/write_messages.ts";
-import { sleep, throwIfAborted, within } from "../../world/waiting.ts";
+} from "../../network/proto/gen/block_worker.ts";
+import type { BidiCall } from "../../network/rpc/channel.ts";
+import { type WriteMessageInit, writeBlockShape } from "../../network/rpc/write_messages.ts";
 import type { ClientContext } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";

@@ -2,11 +2,11 @@
  * Workers without a network, for tests of the client's writes.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { WorkerLiveness } from "../../rpc/worker_liveness.ts";
+import { WorkerLiveness } from "../../network/rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
 import { addressKey } from "../workers/block_policy.ts";
 import { Chunk } from "./chunk_memory.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { orNull } from "../../common/or_null.ts";
-import { HeldBlocks } from "../../proto/gen/rockpool_internal.ts";
-import { sleep } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import { sleep } from "../../base/world/waiting.ts";
+import { HeldBlocks } from "../../network/proto/gen/rockpool_internal.ts";
 import type { ClientContext } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey } from "../workers/block_policy.ts";

@@ -8,16 +8,16 @@
 
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import type { JournalEvent } from "../../journal/api/journal_protocol.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import { configurationDigest } from "../../launch/configuration_digest.ts";
+import { codeOf, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { percentile, type TimerReading } from "../../base/telemetry/timer.ts";
+import type { Timer } from "../../base/world/ports.ts";
+import type { JournalEvent } from "../../consensus/journal/api/journal_protocol.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import { memberAt } from "../../master/services/journal.ts";
 import type { JournalPort, QuorumMember } from "../../master/services/ports.ts";
-import type { RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
-import { percentile, type TimerReading } from "../../telemetry/timer.ts";
-import type { Timer } from "../../world/ports.ts";
+import type { RaftReportInit } from "../../network/proto/gen/rockpool_internal.ts";
+import { configurationDigest } from "../../tools/launch/configuration_digest.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 
 const CHECKPOINT_FILE = /^checkpoint-(\d{16})$/;

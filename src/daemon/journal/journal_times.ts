@@ -3,8 +3,9 @@
  * installed.
  * @module
  */
-import type { JournalEvent } from "../../journal/api/journal_protocol.ts";
-import { Timer } from "../../telemetry/timer.ts";
+
+import { Timer } from "../../base/telemetry/timer.ts";
+import type { JournalEvent } from "../../consensus/journal/api/journal_protocol.ts";
 
 export class JournalTimes {
   readonly gains = new Timer();

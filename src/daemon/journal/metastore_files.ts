@@ -3,7 +3,7 @@
  * @module
  */
 import { readdirSync } from "node:fs";
-import { LMDB_LOCK } from "../../kv/lmdb_lock.ts";
+import { LMDB_LOCK } from "../../base/kv/lmdb_lock.ts";
 
 /** The file of `src/ufs/local/known_disks.ts`. */
 export const DISKS_FILE = "disks.json";

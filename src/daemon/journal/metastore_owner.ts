@@ -15,9 +15,9 @@
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { hex64 } from "../../journal/api/member_ids.ts";
-import { nodeFileSystem } from "../../journal/log/file_system.ts";
-import { lockLmdb } from "../../kv/lmdb_lock.ts";
+import { lockLmdb } from "../../base/kv/lmdb_lock.ts";
+import { hex64 } from "../../consensus/journal/api/member_ids.ts";
+import { nodeFileSystem } from "../../consensus/journal/log/file_system.ts";
 import { metadataFiles } from "./metastore_files.ts";
 
 const GROUP_FILE = "journal.group";

@@ -4,34 +4,34 @@
  * @module
  */
 import { existsSync } from "node:fs";
-import { RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { electionTimes, journalMembership } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { formatHostPort, parseHostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { dialTls, serverTls } from "../../conf/security_keys.ts";
-import { hasSharedJournal } from "../../conf/shared_journal.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { electionTimes, journalMembership } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { formatHostPort, parseHostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { dialTls, serverTls } from "../../base/conf/security_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
+import { crc32c } from "../../base/kernels/fallback.ts";
 import {
   type ConnectThread,
   exitCodeOf,
   type JournalEvent,
   type JournalTimings,
-} from "../../journal/api/journal_protocol.ts";
-import { hex64 } from "../../journal/api/member_ids.ts";
-import { nodeFileSystem } from "../../journal/log/file_system.ts";
-import { formattedMsOf, readIdentityFile } from "../../journal/members/journal_folder.ts";
-import { ReplicatedJournal } from "../../journal/replicated_journal.ts";
-import { workerThread } from "../../journal/thread_port.ts";
-import { isFormatted } from "../../journal/tools/journal_format.ts";
-import { crc32c } from "../../kernels/fallback.ts";
+} from "../../consensus/journal/api/journal_protocol.ts";
+import { hex64 } from "../../consensus/journal/api/member_ids.ts";
+import { nodeFileSystem } from "../../consensus/journal/log/file_system.ts";
+import { formattedMsOf, readIdentityFile } from "../../consensus/journal/members/journal_folder.ts";
+import { ReplicatedJournal } from "../../consensus/journal/replicated_journal.ts";
+import { workerThread } from "../../consensus/journal/thread_port.ts";
+import { isFormatted } from "../../consensus/journal/tools/journal_format.ts";
+import { AloneElector } from "../../consensus/ufs_journal/alone_elector.ts";
+import type { Elector } from "../../consensus/ufs_journal/elector.ts";
+import { isUsed } from "../../consensus/ufs_journal/identity.ts";
+import type { ElectionEvent } from "../../consensus/zookeeper/leader_election.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";
-import { AloneElector } from "../../ufs_journal/alone_elector.ts";
-import type { Elector } from "../../ufs_journal/elector.ts";
-import { isUsed } from "../../ufs_journal/identity.ts";
-import type { ElectionEvent } from "../../zookeeper/leader_election.ts";
 import { type DaemonContext, StartFailure } from "../daemon.ts";
 import { createElector } from "../zookeeper_masters.ts";
 import { isLocalHost } from "./format.ts";

@@ -5,30 +5,30 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { formatHostPort, type HostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import type { ConnectThread, FromThread } from "../../journal/api/journal_protocol.ts";
-import { nodeFileSystem } from "../../journal/log/file_system.ts";
-import { openKernels } from "../../kernels/load.ts";
-import type { JournalContent } from "../../shell/hosts/process_commands.ts";
-import { journalStoreOptions, openLogStore } from "../../ufs/configured/log_stores.ts";
-import type { LogStore } from "../../ufs/log_store.ts";
-import { Checkpoints } from "../../ufs_journal/checkpoints.ts";
-import type { Elector } from "../../ufs_journal/elector.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { formatHostPort, type HostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { openKernels } from "../../base/kernels/load.ts";
+import type { World } from "../../base/world/ports.ts";
+import type { ConnectThread, FromThread } from "../../consensus/journal/api/journal_protocol.ts";
+import { nodeFileSystem } from "../../consensus/journal/log/file_system.ts";
+import { Checkpoints } from "../../consensus/ufs_journal/checkpoints.ts";
+import type { Elector } from "../../consensus/ufs_journal/elector.ts";
 import {
   formatShared,
   isUsed,
   readIdentity,
   type SharedIdentity,
-} from "../../ufs_journal/identity.ts";
-import { IdentityWatch } from "../../ufs_journal/identity_watch.ts";
-import { onThisThread } from "../../ufs_journal/on_this_thread.ts";
-import { SharedJournalLoop } from "../../ufs_journal/shared_journal_loop.ts";
-import { UfsLog } from "../../ufs_journal/ufs_log.ts";
-import type { World } from "../../world/ports.ts";
+} from "../../consensus/ufs_journal/identity.ts";
+import { IdentityWatch } from "../../consensus/ufs_journal/identity_watch.ts";
+import { onThisThread } from "../../consensus/ufs_journal/on_this_thread.ts";
+import { SharedJournalLoop } from "../../consensus/ufs_journal/shared_journal_loop.ts";
+import { UfsLog } from "../../consensus/ufs_journal/ufs_log.ts";
+import type { JournalContent } from "../../tools/shell/hosts/process_commands.ts";
+import { journalStoreOptions, openLogStore } from "../../ufs/configured/log_stores.ts";
+import type { LogStore } from "../../ufs/log_store.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { standingMasters } from "../zookeeper_masters.ts";
 

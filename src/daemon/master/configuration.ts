@@ -4,18 +4,18 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { Path } from "../../common/path.ts";
-import { masterRpcAddresses } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { clusterDefaultsOf, isHandedToClients } from "../../conf/dynamic_keys.ts";
-import { formatHostPort, type HostPort } from "../../conf/key_spec.ts";
-import { isKnownName, keyOf, nearestName } from "../../conf/keys.ts";
-import type { LiveConfiguration } from "../../conf/live.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { reportOf } from "../../conf/report.ts";
-import { UserKeys } from "../../conf/user_keys.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { Path } from "../../base/common/path.ts";
+import { masterRpcAddresses } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { clusterDefaultsOf, isHandedToClients } from "../../base/conf/dynamic_keys.ts";
+import { formatHostPort, type HostPort } from "../../base/conf/key_spec.ts";
+import { isKnownName, keyOf, nearestName } from "../../base/conf/keys.ts";
+import type { LiveConfiguration } from "../../base/conf/live.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { reportOf } from "../../base/conf/report.ts";
+import { UserKeys } from "../../base/conf/user_keys.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";
 import { Proposer } from "../../master/leader/proposer.ts";

@@ -3,16 +3,16 @@
  * knows the leader, and applied commands trigger watches.
  * @module
  */
-import { EdgeKeys } from "../../conf/edge_keys.ts";
-import { parseHostPort } from "../../conf/key_spec.ts";
-import { dialTls } from "../../conf/security_keys.ts";
-import { blockUrlPath } from "../../edge/block_url.ts";
-import { EdgeGateway } from "../../edge/gateway.ts";
-import { edgeChanges } from "../../edge/master/changes.ts";
-import { EdgeFiles, VIA } from "../../edge/master/files.ts";
-import { EDGE_LIMITS } from "../../edge/ports.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
-import { refuseUpgrade, type WebHandler } from "../../web/server.ts";
+import { EdgeKeys } from "../../base/conf/edge_keys.ts";
+import { parseHostPort } from "../../base/conf/key_spec.ts";
+import { dialTls } from "../../base/conf/security_keys.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
+import { blockUrlPath } from "../../front_ends/edge/block_url.ts";
+import { EdgeGateway } from "../../front_ends/edge/gateway.ts";
+import { edgeChanges } from "../../front_ends/edge/master/changes.ts";
+import { EdgeFiles, VIA } from "../../front_ends/edge/master/files.ts";
+import { EDGE_LIMITS } from "../../front_ends/edge/ports.ts";
+import { refuseUpgrade, type WebHandler } from "../../front_ends/web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { EDGE_CLIENT, EdgeFront } from "../edge_front.ts";
 import { edgeSecret } from "../edge_secret.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeAttributes } from "../../front_ends/s3/attributes.ts";
 import { createMaster, list, root } from "../../master/leader/ufs_fixture.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE } from "../../master/namespace/master_fixture.ts";
-import { encodeAttributes } from "../../s3/attributes.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 
 test("directories that only an expired S3 object needed are removed", async () => {

@@ -3,12 +3,12 @@
  * was removed at the end of its time to live. The S3 API does so when a client removes an object.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { type Path, parentOf, ROOT_PATH } from "../../common/path.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { type Path, parentOf, ROOT_PATH } from "../../base/common/path.ts";
+import { decodeAttributes } from "../../front_ends/s3/attributes.ts";
 import type { Call, FileSystemMaster } from "../../master/model/api.ts";
 import { type NamespaceView, targetOf } from "../../master/model/inode_tree.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";
-import { decodeAttributes } from "../../s3/attributes.ts";
 
 type Parts = {
   readonly view: Pick<NamespaceView, "walk">;

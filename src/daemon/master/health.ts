@@ -6,30 +6,30 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring } from "../../common/errors.ts";
-import type { WorkerId } from "../../common/ids.ts";
-import type { DegradedWorker } from "../../common/worker_faults.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import type { DegradedWorker } from "../../base/common/worker_faults.ts";
+import {
+  type ActivityQuery,
+  type ActivityReport,
+  SATURATED_THREADS,
+} from "../../base/telemetry/activity_report.ts";
+import type { Backlog, HealthReport, StoreHealth } from "../../base/telemetry/health_report.ts";
+import { clusterMs } from "../../base/world/cluster_time.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
+import { backgroundTimers } from "../../base/world/node_world.ts";
+import type { Timer, World } from "../../base/world/ports.ts";
+import { orTimeout, sleep } from "../../base/world/waiting.ts";
+import type { MasterStatus } from "../../front_ends/web/api_types.ts";
 import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
 import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
 import { problemsOf } from "../../master/health/problems.ts";
 import { queryUsage, type Viewer } from "../../master/health/usage_query.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
-import type { FileUsage } from "../../proto/gen/file_usage.ts";
-import type { CallContext } from "../../rpc/service.ts";
-import {
-  type ActivityQuery,
-  type ActivityReport,
-  SATURATED_THREADS,
-} from "../../telemetry/activity_report.ts";
-import type { Backlog, HealthReport, StoreHealth } from "../../telemetry/health_report.ts";
-import type { MasterStatus } from "../../web/api_types.ts";
-import { clusterMs } from "../../world/cluster_time.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
-import { backgroundTimers } from "../../world/node_world.ts";
-import type { Timer, World } from "../../world/ports.ts";
-import { orTimeout, sleep } from "../../world/waiting.ts";
+import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 import type { MasterParts } from "./parts.ts";
 import { MasterUsage, readOr } from "./usage.ts";
 

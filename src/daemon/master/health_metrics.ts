@@ -3,10 +3,10 @@
  * @module
  */
 
-import type { DegradedWorker } from "../../common/worker_faults.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { SecurityKeys } from "../../conf/security_keys.ts";
-import type { Family, Reading } from "../../telemetry/metrics.ts";
+import type { DegradedWorker } from "../../base/common/worker_faults.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { SecurityKeys } from "../../base/conf/security_keys.ts";
+import type { Family, Reading } from "../../base/telemetry/metrics.ts";
 import type { DaemonContext } from "../daemon.ts";
 import type { MasterHealth } from "./health.ts";
 

@@ -8,27 +8,27 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { codeOf, EXIT, isRockpoolError, messageOf } from "../../common/errors.ts";
-import { rootUnderStore, zookeeperServers } from "../../conf/cluster.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { hasSharedJournal } from "../../conf/shared_journal.ts";
-import { openLmdb } from "../../kv/lmdb_kv.ts";
-import { journalFolders } from "../../local/state_folders.ts";
+import { codeOf, EXIT, isRockpoolError, messageOf } from "../../base/common/errors.ts";
+import { rootUnderStore, zookeeperServers } from "../../base/conf/cluster.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
+import { openLmdb } from "../../base/kv/lmdb_kv.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
+import { makeFolder } from "../../base/world/folders.ts";
+import type { Timer } from "../../base/world/ports.ts";
+import type { WebServer } from "../../front_ends/web/server.ts";
 import { FirstBackup } from "../../master/backup/first_backup.ts";
 import { requireSoundBackup } from "../../master/backup/restore_at_start.ts";
 import { ClusterClock } from "../../master/health/cluster_clock.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import { type ClockEvent, ClockExchange } from "../../master/services/clock_exchange.ts";
-import type { RpcServer } from "../../rpc/service.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
+import type { RpcServer } from "../../network/rpc/service.ts";
+import { journalFolders } from "../../tools/local/state_folders.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
-import type { WebServer } from "../../web/server.ts";
-import { makeFolder } from "../../world/folders.ts";
-import type { Timer } from "../../world/ports.ts";
 import {
   type Daemon,
   type DaemonContext,

@@ -3,13 +3,13 @@
  * @module
  */
 
+import { hitRateOf } from "../../base/telemetry/health_report.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
+import type { TimerReading } from "../../base/telemetry/timer.ts";
+import type { Space } from "../../front_ends/web/api_types.ts";
 import type { WorkerInfo } from "../../master/model/api.ts";
 import type { MetricReading } from "../../master/services/ports.ts";
 import type { SummedCounter } from "../../master/workers/worker_metrics.ts";
-import { hitRateOf } from "../../telemetry/health_report.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
-import type { TimerReading } from "../../telemetry/timer.ts";
-import type { Space } from "../../web/api_types.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { healthReadings } from "./health_metrics.ts";
 import type { MasterObservers } from "./observers.ts";

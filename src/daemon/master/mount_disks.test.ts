@@ -3,13 +3,13 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { ROOT_INODE_ID } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { FakeTime } from "../../base/world/time_fixture.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
 import { isFolderInUse, MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
 
 let home = "";

@@ -7,9 +7,10 @@
  * others.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
-import { ROOT_PATH } from "../../common/path.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { ROOT_INODE_ID } from "../../base/common/ids.ts";
+import { ROOT_PATH } from "../../base/common/path.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import type { MountTable } from "../../master/model/mount_table.ts";
@@ -17,7 +18,6 @@ import type { StandbyReporter } from "../../master/services/standby_reporter.ts"
 import { locate } from "../../ufs/configured/under_stores.ts";
 import type { KnownDisks } from "../../ufs/local/known_disks.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
-import type { Clock } from "../../world/ports.ts";
 
 /** Stores that are looked at together, besides those that hang. */
 const LOOKS_MAX = 2;

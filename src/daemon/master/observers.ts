@@ -5,19 +5,19 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { modeText } from "../../common/acl.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { WorkerId } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
+import { modeText } from "../../base/common/acl.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { AuditLog, type AuditLogEvent } from "../../base/telemetry/audit_log.ts";
 import type { TtlExpired } from "../../master/leader/ttl_checker.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { Census } from "../../master/namespace/census.ts";
 import type { CallWatchOptions, WatchedCall } from "../../master/services/call_watch.ts";
 import { RateLimiter } from "../../master/services/rate_limiter.ts";
 import { WorkerMetrics } from "../../master/workers/worker_metrics.ts";
-import { AuditLog, type AuditLogEvent } from "../../telemetry/audit_log.ts";
 import { type DaemonContext, processUser } from "../daemon.ts";
 import { MasterHealth } from "./health.ts";
 import type { MasterParts } from "./parts.ts";

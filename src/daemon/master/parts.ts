@@ -3,17 +3,17 @@
  * @module
  */
 
-import type { BlockId } from "../../common/ids.ts";
-import { rootUnderStore } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { formatHostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { doWorkersCheckUsers } from "../../conf/security_keys.ts";
-import { hasSharedJournal } from "../../conf/shared_journal.ts";
-import { UserKeys } from "../../conf/user_keys.ts";
-import { WorkerKeys } from "../../conf/worker_keys.ts";
-import type { ReplicatedJournal } from "../../journal/replicated_journal.ts";
-import type { KeyValueStore } from "../../kv/kv.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { rootUnderStore } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { formatHostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { doWorkersCheckUsers } from "../../base/conf/security_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
+import { UserKeys } from "../../base/conf/user_keys.ts";
+import { WorkerKeys } from "../../base/conf/worker_keys.ts";
+import type { KeyValueStore } from "../../base/kv/kv.ts";
+import type { ReplicatedJournal } from "../../consensus/journal/replicated_journal.ts";
 import { Backuper } from "../../master/backup/backuper.ts";
 import { MasterBackups } from "../../master/backup/backups.ts";
 import type { FirstBackup } from "../../master/backup/first_backup.ts";

@@ -2,8 +2,8 @@
  * Keeps the accounts of a host from reading journal and metadata from disk, past the login.
  * @module
  */
-import { areLoginsRequired } from "../../conf/security_keys.ts";
-import { makePrivate } from "../../world/folders.ts";
+import { areLoginsRequired } from "../../base/conf/security_keys.ts";
+import { makePrivate } from "../../base/world/folders.ts";
 import type { DaemonContext } from "../daemon.ts";
 
 export function protectFolder({ configuration, telemetry }: DaemonContext, folder: string): void {

@@ -3,13 +3,14 @@
  * @module
  */
 
-import { LOGIN_STALE_MS } from "../../common/limits.ts";
-import { zookeeperServers } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { formatHostPort, parseHostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { serverTls } from "../../conf/security_keys.ts";
-import { hasSharedJournal } from "../../conf/shared_journal.ts";
+import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
+import { zookeeperServers } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { formatHostPort, parseHostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { serverTls } from "../../base/conf/security_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
 import { pinnedFileIds } from "../../master/namespace/pinned_files.ts";
 import { watched } from "../../master/services/call_watch.ts";
 import { PROTOCOL_VERSION } from "../../master/services/meta.ts";
@@ -17,16 +18,15 @@ import type { MasterFacts, MasterServicePorts } from "../../master/services/port
 import { rateLimited } from "../../master/services/rate_limiter.ts";
 import { masterServices } from "../../master/services/services.ts";
 import { findOnlyCopies } from "../../master/workers/only_copies.ts";
-import { FileEdits } from "../../proto/gen/edits.ts";
-import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
-import { Posix } from "../../proto/gen/posix.ts";
-import { ClusterActivity } from "../../proto/gen/rockpool_internal.ts";
-import { ClientSessions } from "../../proto/gen/sessions.ts";
-import type { RpcServerOptions } from "../../rpc/call_runner.ts";
-import { openRpcServer } from "../../rpc/open_server.ts";
-import { SaslAuthentication, trustingAuthenticator } from "../../rpc/sasl.ts";
-import type { RpcServer, ServiceTable } from "../../rpc/service.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
+import { FileEdits } from "../../network/proto/gen/edits.ts";
+import { FileSystemMasterClientService } from "../../network/proto/gen/file_system_master.ts";
+import { Posix } from "../../network/proto/gen/posix.ts";
+import { ClusterActivity } from "../../network/proto/gen/rockpool_internal.ts";
+import { ClientSessions } from "../../network/proto/gen/sessions.ts";
+import type { RpcServerOptions } from "../../network/rpc/call_runner.ts";
+import { openRpcServer } from "../../network/rpc/open_server.ts";
+import { SaslAuthentication, trustingAuthenticator } from "../../network/rpc/sasl.ts";
+import type { RpcServer, ServiceTable } from "../../network/rpc/service.ts";
 import { mountSecrets } from "../../ufs/configured/mount_secrets.ts";
 import { type DaemonContext, endOnBug, impersonationRules, processUser } from "../daemon.ts";
 import { holderIn, passwordCheck } from "../web_login.ts";

@@ -7,24 +7,24 @@ import {
   masterRpcAddresses,
   masterWebAddresses,
   rootUnderStore,
-} from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { formatHostPort, parseHostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { hasSharedJournal } from "../../conf/shared_journal.ts";
-import { WorkerKeys } from "../../conf/worker_keys.ts";
-import type { JournalMember, JournalStatus } from "../../journal/api/journal_system.ts";
-import type { WorkerInfo } from "../../master/model/api.ts";
-import { propertiesOf, shownProperties } from "../../master/model/mount_table.ts";
-import { NO_CENSUS } from "../../master/namespace/census.ts";
-import type { MasterGroup } from "../../master/services/ports.ts";
+} from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { formatHostPort, parseHostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
+import { WorkerKeys } from "../../base/conf/worker_keys.ts";
+import type { JournalMember, JournalStatus } from "../../consensus/journal/api/journal_system.ts";
 import type {
   Leader,
   MasterStatus,
   MemberStatus,
   MountSummary,
   WorkerSummary,
-} from "../../web/api_types.ts";
+} from "../../front_ends/web/api_types.ts";
+import type { WorkerInfo } from "../../master/model/api.ts";
+import { propertiesOf, shownProperties } from "../../master/model/mount_table.ts";
+import { NO_CENSUS } from "../../master/namespace/census.ts";
+import type { MasterGroup } from "../../master/services/ports.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { isLocalHost } from "../journal/format.ts";
 import type { StoreSpaces } from "../stores/store_spaces.ts";

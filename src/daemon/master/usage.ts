@@ -3,10 +3,20 @@
  * @module
  */
 import { setImmediate } from "node:timers/promises";
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { InodeId, WorkerId } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { InodeId, WorkerId } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
+import {
+  type ActivityQuery,
+  OTHERS,
+  REPORTED_READ,
+  readBytesOf,
+  type UsageRow,
+} from "../../base/telemetry/activity_report.ts";
+import { ClientNames } from "../../base/telemetry/client_names.ts";
+import type { HotDirectory } from "../../base/telemetry/health_report.ts";
+import type { World } from "../../base/world/ports.ts";
 import type { Reported } from "../../master/health/activity.ts";
 import { SaturatedClients } from "../../master/health/saturated_clients.ts";
 import { PATH_CHARS_MAX, UsageHistory } from "../../master/health/usage_history.ts";
@@ -20,19 +30,9 @@ import type { Principal } from "../../master/model/api.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { mayFind } from "../../master/model/permissions.ts";
 import type { WatchedCall } from "../../master/services/call_watch.ts";
-import type { FileUsage } from "../../proto/gen/file_usage.ts";
-import { authorityOf } from "../../rpc/channel.ts";
-import type { CallContext } from "../../rpc/service.ts";
-import {
-  type ActivityQuery,
-  OTHERS,
-  REPORTED_READ,
-  readBytesOf,
-  type UsageRow,
-} from "../../telemetry/activity_report.ts";
-import { ClientNames } from "../../telemetry/client_names.ts";
-import type { HotDirectory } from "../../telemetry/health_report.ts";
-import type { World } from "../../world/ports.ts";
+import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
+import { authorityOf } from "../../network/rpc/channel.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 import type { MasterParts } from "./parts.ts";
 
 const HOT_DIRECTORIES_MAX = 10;

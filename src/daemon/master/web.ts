@@ -3,21 +3,21 @@
  * @module
  */
 
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { type Inconsistency, inconsistencies } from "../../conf/consistency.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { dialTls, serverTls } from "../../conf/security_keys.ts";
-import { EDGE_PATH } from "../../edge/frame.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
-import { forwardingToLeader } from "../../web/forward.ts";
-import { masterHandler } from "../../web/master_api.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { type Inconsistency, inconsistencies } from "../../base/conf/consistency.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { dialTls, serverTls } from "../../base/conf/security_keys.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
+import { EDGE_PATH } from "../../front_ends/edge/frame.ts";
+import { forwardingToLeader } from "../../front_ends/web/forward.ts";
+import { masterHandler } from "../../front_ends/web/master_api.ts";
 import {
   pathOf,
   refuseUpgrade,
   startWebServer,
   type WebHandler,
   type WebServer,
-} from "../../web/server.ts";
+} from "../../front_ends/web/server.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";
 import { EventSync } from "../stores/event_sync.ts";

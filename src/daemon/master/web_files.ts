@@ -6,17 +6,17 @@
 
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { aclEntryText, allAclEntries, hasExtendedAcl } from "../../base/common/acl.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type Path, parsePath } from "../../base/common/path.ts";
+import { formatHostPort } from "../../base/conf/key_spec.ts";
 import { STAYS } from "../../client/options.ts";
-import { aclEntryText, allAclEntries, hasExtendedAcl } from "../../common/acl.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type Path, parsePath } from "../../common/path.ts";
-import { formatHostPort } from "../../conf/key_spec.ts";
+import type { FileEntry, QuotaShape } from "../../front_ends/web/api_types.ts";
+import type { FileBrowser, Page } from "../../front_ends/web/sources.ts";
 import type { Quotas } from "../../master/leader/quotas/quotas.ts";
 import type { FileInfo } from "../../master/model/api.ts";
 import type { Census } from "../../master/namespace/census.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";
-import type { FileEntry, QuotaShape } from "../../web/api_types.ts";
-import type { FileBrowser, Page } from "../../web/sources.ts";
 import { CALL_TIMEOUT_MS, type LazyClient } from "../process_web.ts";
 import type { MasterParts } from "./parts.ts";
 

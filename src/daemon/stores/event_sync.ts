@@ -6,14 +6,14 @@
  */
 
 import { dirname, join } from "node:path/posix";
+import { ignoring } from "../../base/common/errors.ts";
+import { type Path, parsePath } from "../../base/common/path.ts";
+import { canonicalLocation, isLocationWithin } from "../../base/common/store_location.ts";
+import { Semaphore } from "../../base/world/concurrency.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { AS_KNOWN } from "../../client/options.ts";
-import { ignoring } from "../../common/errors.ts";
-import { type Path, parsePath } from "../../common/path.ts";
-import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
 import { type ChangedObject, changedObjects } from "../../ufs/s3/s3_events.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
-import { Semaphore } from "../../world/concurrency.ts";
 
 type Mount = { readonly path: string; readonly ufsUri: string };
 type Place = { readonly mountPoint: string; readonly path: string };

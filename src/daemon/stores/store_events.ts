@@ -5,19 +5,19 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { isRockpoolError, messageOf, RockpoolError, remedyOf } from "../../common/errors.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
-import { underStoreOptions } from "../../ufs/configured/under_stores.ts";
-import type { SqsMessage, SqsQueue } from "../../ufs/s3/sqs_queue.ts";
+import { isRockpoolError, messageOf, RockpoolError, remedyOf } from "../../base/common/errors.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
+import { sleepUnlessAborted } from "../../base/world/waiting.ts";
 import {
   plainText,
   readBody,
   type WebHandler,
   type WebReply,
   type WebRequest,
-} from "../../web/server.ts";
-import { sleepUnlessAborted } from "../../world/waiting.ts";
+} from "../../front_ends/web/server.ts";
+import { underStoreOptions } from "../../ufs/configured/under_stores.ts";
+import type { SqsMessage, SqsQueue } from "../../ufs/s3/sqs_queue.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { watchedToken } from "../edge_secret.ts";
 import type { EventSync } from "./event_sync.ts";

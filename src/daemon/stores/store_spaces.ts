@@ -3,9 +3,10 @@
  * hangs does not block readers.
  * @module
  */
+
+import type { Clock } from "../../base/world/ports.ts";
+import type { Space } from "../../front_ends/web/api_types.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
-import type { Space } from "../../web/api_types.ts";
-import type { Clock } from "../../world/ports.ts";
 
 const INTERVAL_MS = 60_000;
 /** Maximum number of remembered stores, including those of removed mounts. */

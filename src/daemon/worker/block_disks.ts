@@ -7,7 +7,7 @@
  * @module
  */
 import { resolve } from "node:path";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { isInside } from "../../ufs/local/local_places.ts";
 import { type Disk, nodeDisk } from "../../worker/store/disk.ts";

@@ -2,13 +2,13 @@
  * The edge routes of a worker: blocks by signed URL, and the calls and files that masters serve.
  * @module
  */
-import { EdgeKeys } from "../../conf/edge_keys.ts";
-import { type HostPort, parseHostPort } from "../../conf/key_spec.ts";
-import { blockRoute } from "../../edge/block_route.ts";
-import type { LocalBlocks } from "../../edge/cluster_reader.ts";
-import { edgeCounters } from "../../edge/ports.ts";
-import type { Leader } from "../../web/api_types.ts";
-import type { WebHandler } from "../../web/server.ts";
+import { EdgeKeys } from "../../base/conf/edge_keys.ts";
+import { type HostPort, parseHostPort } from "../../base/conf/key_spec.ts";
+import { blockRoute } from "../../front_ends/edge/block_route.ts";
+import type { LocalBlocks } from "../../front_ends/edge/cluster_reader.ts";
+import { edgeCounters } from "../../front_ends/edge/ports.ts";
+import type { Leader } from "../../front_ends/web/api_types.ts";
+import type { WebHandler } from "../../front_ends/web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
 import { EdgeFront } from "../edge_front.ts";
 import { edgeSecret } from "../edge_secret.ts";

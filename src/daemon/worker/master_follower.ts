@@ -3,10 +3,10 @@
  * @module
  */
 import { join } from "node:path";
-import { masterRpcAddresses } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { openChannel } from "../../rpc/channel.ts";
+import { masterRpcAddresses } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { openChannel } from "../../network/rpc/channel.ts";
 import { Membership, type MembershipOptions } from "../../worker/masters/membership.ts";
 import { MASTERS_FILE } from "../../worker/masters/remembered_masters.ts";
 import type { MasterFollower } from "../../worker/worker_process.ts";

@@ -6,18 +6,24 @@
 import { accessSync, chmodSync, constants } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../common/limits.ts";
-import { masterRpcAddresses, zookeeperServers } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { reportOf } from "../../conf/report.ts";
-import { areLoginsRequired, doWorkersCheckUsers, serverTls } from "../../conf/security_keys.ts";
-import { storageTiers } from "../../conf/storage_tiers.ts";
-import { UserKeys } from "../../conf/user_keys.ts";
-import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
-import type { RpcServerEvent } from "../../rpc/call_runner.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../base/common/limits.ts";
+import { masterRpcAddresses, zookeeperServers } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { reportOf } from "../../base/conf/report.ts";
+import {
+  areLoginsRequired,
+  doWorkersCheckUsers,
+  serverTls,
+} from "../../base/conf/security_keys.ts";
+import { storageTiers } from "../../base/conf/storage_tiers.ts";
+import { UserKeys } from "../../base/conf/user_keys.ts";
+import { TIER_KEYS, WorkerKeys } from "../../base/conf/worker_keys.ts";
+import { makeFolder } from "../../base/world/folders.ts";
+import type { WebServer } from "../../front_ends/web/server.ts";
+import type { RpcServerEvent } from "../../network/rpc/call_runner.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { loadSdk } from "../../ufs/s3/s3_loading.ts";
@@ -27,7 +33,6 @@ import {
   TemporaryFiles,
   type TemporaryNotes,
 } from "../../ufs/temporary_files.ts";
-import type { WebServer } from "../../web/server.ts";
 import type { WorkerEvent } from "../../worker/api/worker_api.ts";
 import type { BlockStoreOptions } from "../../worker/store/block_store_options.ts";
 import type { Disk } from "../../worker/store/disk.ts";
@@ -36,7 +41,6 @@ import {
   type WorkerOptions,
   type WorkerProcess,
 } from "../../worker/worker_process.ts";
-import { makeFolder } from "../../world/folders.ts";
 import {
   type Daemon,
   type DaemonContext,

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import type { Reading } from "../../base/telemetry/metrics.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import type { Reading } from "../../telemetry/metrics.ts";
 import type { WorkerProcess, WorkerStatus } from "../../worker/worker_process.ts";
 
 export const capacityOf = (status: WorkerStatus) =>

@@ -3,20 +3,20 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import { masterWebAddresses } from "../../conf/cluster.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { formatHostPort, type HostPort, parseHostPort } from "../../conf/key_spec.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import { serverTls } from "../../conf/security_keys.ts";
-import { WorkerKeys } from "../../conf/worker_keys.ts";
-import type { CachedFile, WorkerStatus } from "../../web/api_types.ts";
-import { askForLeader } from "../../web/leader_client.ts";
-import { startWebServer, type WebServer } from "../../web/server.ts";
-import type { Page } from "../../web/sources.ts";
-import { workerHandler } from "../../web/worker_api.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
+import { masterWebAddresses } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { formatHostPort, type HostPort, parseHostPort } from "../../base/conf/key_spec.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { serverTls } from "../../base/conf/security_keys.ts";
+import { WorkerKeys } from "../../base/conf/worker_keys.ts";
+import type { CachedFile, WorkerStatus } from "../../front_ends/web/api_types.ts";
+import { askForLeader } from "../../front_ends/web/leader_client.ts";
+import { startWebServer, type WebServer } from "../../front_ends/web/server.ts";
+import type { Page } from "../../front_ends/web/sources.ts";
+import { workerHandler } from "../../front_ends/web/worker_api.ts";
 import type { WorkerProcess } from "../../worker/worker_process.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";

@@ -21,7 +21,7 @@
  * @module
  */
 import { createHash, type Hash } from "node:crypto";
-import { ByteReader, ByteWriter, DecodeError } from "../../common/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../base/common/bytes.ts";
 import {
   bytes,
   type Codec,
@@ -31,10 +31,10 @@ import {
   text,
   uint,
   type ValueOf,
-} from "../../common/codec.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { crc32c } from "../../kernels/fallback.ts";
-import type { KeyValue } from "../../kv/kv.ts";
+} from "../../base/common/codec.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { crc32c } from "../../base/kernels/fallback.ts";
+import type { KeyValue } from "../../base/kv/kv.ts";
 import { checkRow } from "../model/row_check.ts";
 import { TABLE } from "../model/row_keys.ts";
 

@@ -2,8 +2,8 @@
  * For tests: backups in memory, and states to back up.
  * @module
  */
-import type { Path } from "../../common/path.ts";
-import type { KeyValue } from "../../kv/kv.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { KeyValue } from "../../base/kv/kv.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Command } from "../model/command.ts";

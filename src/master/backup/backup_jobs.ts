@@ -7,8 +7,8 @@
  * @module
  */
 import { randomUUID } from "node:crypto";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
-import { InvariantError } from "../../common/invariant.ts";
+import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { InvariantError } from "../../base/common/invariant.ts";
 
 export type BackupRequest = {
   /** Null: the configured directory. */

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { StatePosition } from "../../raft/messages.ts";
-import type { Timers, World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
-import { within } from "../../world/waiting.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { Timers, World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
+import { within } from "../../base/world/waiting.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
+import type { StatePosition } from "../../consensus/raft/messages.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { restoreRefusal } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createConfiguration } from "../../conf/configuration.ts";
-import { LiveConfiguration } from "../../conf/live.ts";
+import { createConfiguration } from "../../base/conf/configuration.ts";
+import { LiveConfiguration } from "../../base/conf/live.ts";
+import { nodeWorld } from "../../base/world/node_world.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
-import { nodeWorld } from "../../world/node_world.ts";
 import { MasterBackups } from "./backups.ts";
 
 const HOUR_MS = 3_600_000;

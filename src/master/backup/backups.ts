@@ -9,17 +9,17 @@
  */
 
 import { isAbsolute, posix } from "node:path";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { rootUnderStore } from "../../conf/cluster.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import type { LiveConfiguration } from "../../conf/live.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import type { Telemetry } from "../../telemetry/telemetry.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { rootUnderStore } from "../../base/conf/cluster.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import type { LiveConfiguration } from "../../base/conf/live.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import type { Telemetry } from "../../base/telemetry/telemetry.ts";
+import type { Timer, World } from "../../base/world/ports.ts";
 import { mountSecrets } from "../../ufs/configured/mount_secrets.ts";
 import { locate, type UnderStores } from "../../ufs/configured/under_stores.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsReader, UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { Timer, World } from "../../world/ports.ts";
 import type { IdsRow } from "../model/cluster_rows.ts";
 import { type BackupSink, headerOf } from "./backup_file.ts";
 import { BackupJobs, type BackupRequest, type BackupWritten } from "./backup_jobs.ts";

@@ -5,9 +5,9 @@
  * second. Later ones stay as the backup has them.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
-import type { World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { type TtlEnd, ttlEnds } from "../model/ttl_index.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { CONTAINER_ID_MAX } from "../../common/ids.ts";
+import { CONTAINER_ID_MAX } from "../../base/common/ids.ts";
 import { firstNewId } from "./first_new_id.ts";
 
 const NOW_MS = Date.UTC(2026, 5, 1);

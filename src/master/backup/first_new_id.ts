@@ -14,7 +14,7 @@
  * Pure.
  * @module
  */
-import { CONTAINER_ID_MAX } from "../../common/ids.ts";
+import { CONTAINER_ID_MAX } from "../../base/common/ids.ts";
 
 /** Ids that the old cluster may have used after the backup. */
 export const GAP = 2 ** 32;

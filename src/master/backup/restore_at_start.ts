@@ -10,12 +10,12 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { InvariantError } from "../../common/invariant.ts";
-import { MasterKeys } from "../../conf/master_keys.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { Timer } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { InvariantError } from "../../base/common/invariant.ts";
+import { MasterKeys } from "../../base/conf/master_keys.ts";
+import type { Timer } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import { isFresh } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { digestText } from "./backup_file.ts";

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import fc from "fast-check";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, containerIdOf } from "../../common/ids.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, containerIdOf } from "../../base/common/ids.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import {
   checkTtlIndex,

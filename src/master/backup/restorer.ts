@@ -13,12 +13,12 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { KeyValue } from "../../kv/kv.ts";
-import type { World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValue } from "../../base/kv/kv.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { restoreText } from "../commands/restore.ts";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import type { TtlAction } from "../../common/file_facts.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { TtlAction } from "../../base/common/file_facts.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import {
   append,

@@ -5,9 +5,9 @@
  * Reads a snapshot in slices, with pauses for other work.
  * @module
  */
-import type { KeyValue, KeyValueReader } from "../../kv/kv.ts";
-import type { World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import type { KeyValue, KeyValueReader } from "../../base/kv/kv.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { NAMESPACE_KEYS } from "../model/row_keys.ts";
 import { type BackupTrailer, RowDigest } from "./backup_file.ts";

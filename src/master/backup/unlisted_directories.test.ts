@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
+import { ROOT_INODE_ID } from "../../base/common/ids.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { inodeRow } from "../model/inode.ts";
 import { idKey, TABLE } from "../model/row_keys.ts";

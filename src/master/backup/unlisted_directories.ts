@@ -4,7 +4,7 @@
  * those that were only in the cache, too, since their files may have been persisted.
  * @module
  */
-import type { KeyValue } from "../../kv/kv.ts";
+import type { KeyValue } from "../../base/kv/kv.ts";
 import { inodeRow, isFileRow } from "../model/inode.ts";
 import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
 import { TABLE } from "../model/row_keys.ts";

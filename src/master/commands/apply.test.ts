@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ACL_ACTIONS, modeEntries } from "../../common/acl.ts";
+import { ACL_ACTIONS, modeEntries } from "../../base/common/acl.ts";
 import {
   blockIdOf,
   containerIdOf,
   fileIdOf,
   type InodeId,
   ROOT_INODE_ID,
-} from "../../common/ids.ts";
-import { childOf, isWithin, type Path, parentOf } from "../../common/path.ts";
+} from "../../base/common/ids.ts";
+import { childOf, isWithin, type Path, parentOf } from "../../base/common/path.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import type { Inode } from "../model/inode.ts";
 import { ALICE, CREATE_DIRECTORY, CREATE_FILE, ROOT_USER } from "../namespace/master_fixture.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type ErrorReason, isRockpoolError, type StatusName } from "../../common/errors.ts";
+import { type ErrorReason, isRockpoolError, type StatusName } from "../../base/common/errors.ts";
 import type { Command, CommandOf, JournalEntry } from "../model/command.ts";
 import { endFirstIntents } from "../model/first_intents.ts";
 import type { ApplyValue } from "../model/inode.ts";

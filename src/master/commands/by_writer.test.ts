@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileIdOfBlock } from "../../common/ids.ts";
+import { fileIdOfBlock } from "../../base/common/ids.ts";
 import { COMPLETE, createMaster, rejects, root } from "../leader/ufs_fixture.ts";
 import { at, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
 import { NO_ATTRIBUTES } from "./change.ts";

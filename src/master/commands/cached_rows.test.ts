@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { dentryKey, dentryValue } from "../model/row_keys.ts";

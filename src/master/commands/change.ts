@@ -4,10 +4,10 @@
  * @module
  */
 
-import { crossMount } from "../../common/cross_mount_error.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { isWithin, type Path } from "../../common/path.ts";
+import { crossMount } from "../../base/common/cross_mount_error.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { isWithin, type Path } from "../../base/common/path.ts";
 import { withMode } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
 import { dependsOnStore, shownPersistenceOf } from "../model/edits/revisions.ts";

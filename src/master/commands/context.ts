@@ -7,10 +7,10 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { nameOf, type Path } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { nameOf, type Path } from "../../base/common/path.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { Principal } from "../model/api.ts";
 import type { ApplyValue, DirectoryInode, Inode } from "../model/inode.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   type BlockId,
   blockIdOf,
@@ -13,10 +13,10 @@ import {
   fileIdOfBlock,
   type InodeId,
   sequenceOf,
-} from "../../common/ids.ts";
-import { FILE_BLOCKS_MAX } from "../../common/limits.ts";
-import type { Path } from "../../common/path.ts";
-import { notTheWrittenFile } from "../../common/written_file_error.ts";
+} from "../../base/common/ids.ts";
+import { FILE_BLOCKS_MAX } from "../../base/common/limits.ts";
+import type { Path } from "../../base/common/path.ts";
+import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import { inheritedList } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
 import { heldBlock, holdsBlock } from "../model/edits/revisions.ts";

@@ -6,10 +6,10 @@
  * are credentials, and values of extended attributes.
  * @module
  */
-import { aclEntryText } from "../../common/acl.ts";
-import { DecodeError } from "../../common/bytes.ts";
-import { MASKED } from "../../conf/configuration.ts";
-import { holdsSecret } from "../../conf/keys.ts";
+import { aclEntryText } from "../../base/common/acl.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { MASKED } from "../../base/conf/configuration.ts";
+import { holdsSecret } from "../../base/conf/keys.ts";
 import { decodeEntry } from "../model/command.ts";
 
 /**

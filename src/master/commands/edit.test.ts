@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { encode } from "../../common/codec.ts";
-import { type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
-import { SERIAL_MAX, serialOf } from "../../common/revisions.ts";
+import { encode } from "../../base/common/codec.ts";
+import { type InodeId, ROOT_INODE_ID } from "../../base/common/ids.ts";
+import { SERIAL_MAX, serialOf } from "../../base/common/revisions.ts";
 import { type Command, type CommandOf, decodeEntry, encodeEntry } from "../model/command.ts";
 import { editState } from "../model/edits/edit_state.ts";
 import { editsOf, queuedVersionOf, withEdits } from "../model/edits/revisions.ts";

@@ -5,12 +5,12 @@
  * So an edit commits only onto the revision from which its blocks were derived.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { FILE_BLOCKS_MAX } from "../../common/limits.ts";
-import type { Path } from "../../common/path.ts";
-import { SERIAL_MAX } from "../../common/revisions.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { FILE_BLOCKS_MAX } from "../../base/common/limits.ts";
+import type { Path } from "../../base/common/path.ts";
+import { SERIAL_MAX } from "../../base/common/revisions.ts";
 import type { CommandOf } from "../model/command.ts";
 import { xattrForNewContent } from "../model/edits/content_attributes.ts";
 import { type EditShape, type PendingEdit, planEdit } from "../model/edits/next_layout.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import type { TtlAction } from "../../common/file_facts.ts";
-import type { Path } from "../../common/path.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { TtlAction } from "../../base/common/file_facts.ts";
+import type { Path } from "../../base/common/path.ts";
 import type { CommandOf } from "../model/command.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import type { Inode } from "../model/inode.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import { COMPLETE, createMaster, list, rejects, root } from "../leader/ufs_fixture.ts";
 import { at, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
 

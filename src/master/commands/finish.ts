@@ -4,7 +4,7 @@
  * change may do.
  * @module
  */
-import { fileIdOfBlock } from "../../common/ids.ts";
+import { fileIdOfBlock } from "../../base/common/ids.ts";
 import type { CommandOf } from "../model/command.ts";
 import { checkRename, type RenamePlan, rename } from "./change.ts";
 import {

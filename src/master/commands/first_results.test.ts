@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Path } from "../../common/path.ts";
+import type { Path } from "../../base/common/path.ts";
 import { resultOrderRow } from "../model/result_order.ts";
 import { dedupeKey } from "../model/row_keys.ts";
 import { RULES } from "../model/rules.ts";

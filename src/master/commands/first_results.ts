@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { KeyValueReader } from "../../kv/kv.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 import type { OperationId } from "../model/api.ts";
 import { type Command, innerOf, type JournalEntry } from "../model/command.ts";
 import { type DedupeRow, dedupeRow } from "../model/inode.ts";

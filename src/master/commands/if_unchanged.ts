@@ -4,8 +4,8 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../../common/revisions.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../../base/common/revisions.ts";
 import type { Call } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { revisionOf } from "../model/edits/revisions.ts";

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseAclEntries } from "../../common/acl.ts";
+import { parseAclEntries } from "../../base/common/acl.ts";
 import {
   ACL_NAME_LENGTH_MAX,
   ACL_NAMES_MAX,
   CONFIGURED_PATH_BYTES_MAX,
   FILE_BLOCKS_MAX,
   XATTR_BYTES_MAX,
-} from "../../common/limits.ts";
-import type { Path } from "../../common/path.ts";
+} from "../../base/common/limits.ts";
+import type { Path } from "../../base/common/path.ts";
 import { createMaster, rejects, root } from "../leader/ufs_fixture.ts";
 import { pathConfigurationRow } from "../model/inode.ts";
 import { pathConfigurationKey } from "../model/row_keys.ts";

@@ -3,7 +3,7 @@
  * runs the job.
  * @module
  */
-import type { KeyValueReader } from "../../kv/kv.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 import type { CommandOf } from "../model/command.ts";
 import {
   isActive,

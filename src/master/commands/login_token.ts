@@ -2,7 +2,7 @@
  * Commands that add and remove tokens of users. Pure.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { Principal } from "../model/api.ts";
 import type { CommandOf } from "../model/command.ts";
 import { loginTokenKey, loginTokenOf, loginTokenRow, loginTokens } from "../model/login_token.ts";

@@ -12,9 +12,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import type { CommittedEntry } from "../../journal/api/journal_system.ts";
-import type { KeyValueReader, KeyValueStore } from "../../kv/kv.ts";
-import { openLmdb } from "../../kv/lmdb_kv.ts";
+import type { KeyValueReader, KeyValueStore } from "../../base/kv/kv.ts";
+import { openLmdb } from "../../base/kv/lmdb_kv.ts";
+import type { CommittedEntry } from "../../consensus/journal/api/journal_system.ts";
 import { usedReplica } from "../backup/backup_fixture.ts";
 import { STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { through } from "./state_fixture.ts";

@@ -7,8 +7,8 @@
  * changes an under store.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { nameOf } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { nameOf } from "../../base/common/path.ts";
 import type { CommandOf } from "../model/command.ts";
 import type { Inode, MountRow } from "../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf, type Walk } from "../model/inode_tree.ts";

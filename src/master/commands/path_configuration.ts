@@ -5,9 +5,9 @@
  * the size of the table.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { CONFIGURED_PATH_BYTES_MAX } from "../../common/limits.ts";
-import { byteLengthOf } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { CONFIGURED_PATH_BYTES_MAX } from "../../base/common/limits.ts";
+import { byteLengthOf } from "../../base/common/path.ts";
 import type { CommandOf } from "../model/command.ts";
 import { pathConfigurationRow } from "../model/inode.ts";
 import { pathConfigurationKey } from "../model/row_keys.ts";

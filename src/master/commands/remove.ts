@@ -7,9 +7,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import type { CommandOf } from "../model/command.ts";
 import { type Inode, isStored } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { DecodeError, sameBytes } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
+import { DecodeError, sameBytes } from "../../base/common/bytes.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { ROOT_INODE_ID } from "../../base/common/ids.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { FIRST_INTENTS } from "../model/first_intents.ts";

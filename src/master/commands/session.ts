@@ -4,9 +4,9 @@
  * A session's id is a secret of its client, which may act for several users.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { conflictOf, type FileLock, withLock } from "../../common/file_lock.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { conflictOf, type FileLock, withLock } from "../../base/common/file_lock.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import type { CommandOf } from "../model/command.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { inodeOfNode, nodeIdOf } from "../model/node_index.ts";

@@ -9,8 +9,8 @@ import {
   aclEntryText,
   allAclEntries,
   parseAclEntries,
-} from "../../common/acl.ts";
-import { isRockpoolError, type StatusName } from "../../common/errors.ts";
+} from "../../base/common/acl.ts";
+import { isRockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { backupOf, MemoryFile } from "../backup/backup_fixture.ts";
 import { Restorer } from "../backup/restorer.ts";

@@ -3,8 +3,8 @@
  * a change may do, and acl.ts for the rules of lists.
  * @module
  */
-import type { AclAction, AclEntry } from "../../common/acl.ts";
-import type { InodeId } from "../../common/ids.ts";
+import type { AclAction, AclEntry } from "../../base/common/acl.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { changeLists, checkAclChange, type InodeLists } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
 import type { Inode } from "../model/inode.ts";

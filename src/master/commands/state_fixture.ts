@@ -4,12 +4,12 @@
  */
 
 import assert from "node:assert/strict";
-import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import type { CommittedEntry } from "../../journal/api/journal_system.ts";
-import type { KeyValueReader, KeyValueStore } from "../../kv/kv.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
-import type { StatePosition } from "../../raft/messages.ts";
+import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { KeyValueReader, KeyValueStore } from "../../base/kv/kv.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
+import type { CommittedEntry } from "../../consensus/journal/api/journal_system.ts";
+import type { StatePosition } from "../../consensus/raft/messages.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import { type Inode, inodeRow, NO_PARENT } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";

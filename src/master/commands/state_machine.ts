@@ -8,16 +8,16 @@
  * other part of the rows in memory, so installing an image only needs to empty the caches.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { DecodeError } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { DEDUPE_ENTRIES_MAX } from "../../common/limits.ts";
-import type { Path } from "../../common/path.ts";
-import type { CommittedEntry, StateMachine } from "../../journal/api/journal_system.ts";
-import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
-import type { StatePosition } from "../../raft/messages.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { DEDUPE_ENTRIES_MAX } from "../../base/common/limits.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../base/kv/kv.ts";
+import type { CommittedEntry, StateMachine } from "../../consensus/journal/api/journal_system.ts";
+import type { StatePosition } from "../../consensus/raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
 import { type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { type Changes, NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";

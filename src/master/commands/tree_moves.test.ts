@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NAME_BYTES_MAX, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../common/limits.ts";
-import type { Path } from "../../common/path.ts";
+import { NAME_BYTES_MAX, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../base/common/limits.ts";
+import type { Path } from "../../base/common/path.ts";
 import { createMaster, list, rejects, root } from "../leader/ufs_fixture.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
 

@@ -10,11 +10,11 @@
  * Each change waits only for earlier ones, so there are no deadlocks.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { type InodeId, isFileId } from "../../common/ids.ts";
-import { LIST_BATCH, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../common/limits.ts";
-import { byteLengthOf, isWithin, namesOf, type Path } from "../../common/path.ts";
-import { Latch } from "../../world/waiting.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { type InodeId, isFileId } from "../../base/common/ids.ts";
+import { LIST_BATCH, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../base/common/limits.ts";
+import { byteLengthOf, isWithin, namesOf, type Path } from "../../base/common/path.ts";
+import { Latch } from "../../base/world/waiting.ts";
 import { type Command, innerOf } from "../model/command.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { otherPathsOf } from "../model/posix/hard_links.ts";

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { fileIdOf, type InodeId, ROOT_INODE_ID, ROOT_MOUNT_ID } from "../../common/ids.ts";
-import { childOf } from "../../common/path.ts";
+import { fileIdOf, type InodeId, ROOT_INODE_ID, ROOT_MOUNT_ID } from "../../base/common/ids.ts";
+import { childOf } from "../../base/common/path.ts";
 import type { CommandOf, IntentOutcome, UfsFact } from "../model/command.ts";
 import { isRestoredAhead, queuedVersionOf, storedRevisionOf } from "../model/edits/revisions.ts";
 import {

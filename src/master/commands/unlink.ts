@@ -2,7 +2,7 @@
  * Steps that follow when an inode has lost its name. Pure.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { type Inode, isStored, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { listedBefore, wasListedBefore } from "../model/listed_before.ts";

@@ -3,9 +3,9 @@
  * a change may do.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
-import { unreachable } from "../../common/invariant.ts";
-import { XATTR_BYTES_MAX } from "../../common/limits.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { unreachable } from "../../base/common/invariant.ts";
+import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
 import type { CommandOf } from "../model/command.ts";
 import type { Inode } from "../model/inode.ts";
 import { checkAccessTo, WRITE } from "../model/permissions.ts";

@@ -5,10 +5,10 @@
  * leader has the history, too. It is kept in memory only.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { Metric } from "../../proto/gen/common.ts";
-import type { CacheUse, HistoryPoint, StoreHealth } from "../../telemetry/health_report.ts";
-import type { World } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { CacheUse, HistoryPoint, StoreHealth } from "../../base/telemetry/health_report.ts";
+import type { World } from "../../base/world/ports.ts";
+import type { Metric } from "../../network/proto/gen/common.ts";
 
 export const INTERVAL_MS = 10_000;
 const RECENT_MS = 60_000;

@@ -2,7 +2,7 @@
  * Counts the files that wait to be persisted, from the journaled queue.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 
 /** A few milliseconds of work. */

@@ -6,7 +6,7 @@
  * than {@link SKEW_MAX_MS}.
  * @module
  */
-import type { Clock, ClusterTime } from "../../world/ports.ts";
+import type { Clock, ClusterTime } from "../../base/world/ports.ts";
 
 const SKEW_MAX_MS = 2000;
 /** A master that is down keeps its vote for so long. Clocks drift by less than a second in it. */

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { formatSize } from "../../common/units.ts";
-import type { DegradedWorker } from "../../common/worker_faults.ts";
-import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_report.ts";
+import { formatSize } from "../../base/common/units.ts";
+import type { DegradedWorker } from "../../base/common/worker_faults.ts";
+import type { Backlog, Problem, StoreHealth } from "../../base/telemetry/health_report.ts";
 import type { SkewedMaster } from "./cluster_clock.ts";
 
 /** The same as in conf/alerts.yml. */

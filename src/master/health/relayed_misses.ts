@@ -8,8 +8,8 @@ import {
   READ_FOR_PEER,
   RELAYED_READ,
   type Usage,
-} from "../../telemetry/activity_report.ts";
-import type { UsageEntry } from "../../telemetry/usage_table.ts";
+} from "../../base/telemetry/activity_report.ts";
+import type { UsageEntry } from "../../base/telemetry/usage_table.ts";
 import { usageIn } from "./usage_history.ts";
 
 /** The part of `amount` that falls to one of `total`; at most `part`. */

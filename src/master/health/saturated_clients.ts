@@ -2,10 +2,10 @@
  * The mounts and gateways that are limited by their threads at present, by their own reports.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { SaturatedClient } from "../../telemetry/activity_report.ts";
-import { userOfClient } from "../../telemetry/client_names.ts";
-import type { Clock } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { SaturatedClient } from "../../base/telemetry/activity_report.ts";
+import { userOfClient } from "../../base/telemetry/client_names.ts";
+import type { Clock } from "../../base/world/ports.ts";
 
 const CLIENTS_MAX = 1024;
 /** A client repeats its report every five seconds, while it holds. */

@@ -3,10 +3,10 @@
  * workers. It is kept in memory, in periods that are merged as they age.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
-import { addUsage, OTHERS, Usage } from "../../telemetry/activity_report.ts";
-import { type UsageEntry, UsageTable } from "../../telemetry/usage_table.ts";
-import type { World } from "../../world/ports.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { addUsage, OTHERS, Usage } from "../../base/telemetry/activity_report.ts";
+import { type UsageEntry, UsageTable } from "../../base/telemetry/usage_table.ts";
+import type { World } from "../../base/world/ports.ts";
 
 export const HISTORY_MS = 3_600_000;
 const UNMERGED_PERIODS = 12;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { InodeId } from "../../common/ids.ts";
-import { type ActivityQuery, OTHERS, READ_FOR_PEER } from "../../telemetry/activity_report.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { type ActivityQuery, OTHERS, READ_FOR_PEER } from "../../base/telemetry/activity_report.ts";
 import { UsageHistory } from "./usage_history.ts";
 import { ADMINISTRATOR, queryUsage } from "./usage_query.ts";
 

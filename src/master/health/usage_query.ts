@@ -2,9 +2,9 @@
  * Filters, groups and ranks the usage history for a viewer.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { isWithin, type Path, parsePath } from "../../common/path.ts";
-import { parseDurationMs } from "../../common/units.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { isWithin, type Path, parsePath } from "../../base/common/path.ts";
+import { parseDurationMs } from "../../base/common/units.ts";
 import {
   type ActivityQuery,
   type ActivityReport,
@@ -15,9 +15,9 @@ import {
   SORT_KEYS,
   type Usage,
   type UsageRow,
-} from "../../telemetry/activity_report.ts";
-import { userOfClient } from "../../telemetry/client_names.ts";
-import type { UsageEntry } from "../../telemetry/usage_table.ts";
+} from "../../base/telemetry/activity_report.ts";
+import { userOfClient } from "../../base/telemetry/client_names.ts";
+import type { UsageEntry } from "../../base/telemetry/usage_table.ts";
 import { withRelayedMisses } from "./relayed_misses.ts";
 import { HISTORY_MS, type Period, type UsageHistory, usageIn } from "./usage_history.ts";
 

@@ -1,7 +1,7 @@
 /** Forced listings of directories that were made in the cache alone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE } from "../namespace/master_fixture.ts";
 import { createMaster, root } from "./ufs_fixture.ts";
 

@@ -3,7 +3,7 @@
  * @module
  */
 
-import type { Path } from "../../common/path.ts";
+import type { Path } from "../../base/common/path.ts";
 import type { Call, FileInfo } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DedupeRow, Inode } from "../model/inode.ts";

@@ -14,11 +14,11 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout, sleep } from "../../base/world/waiting.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../ufs/under_file_system.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout, sleep } from "../../world/waiting.ts";
 import { trimUfsUri } from "../model/mount_table.ts";
 import { isStoreFailure } from "./leader_error.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf, containerIdOf } from "../../common/ids.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { blockIdOf, containerIdOf } from "../../base/common/ids.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { idsRow } from "../model/cluster_rows.ts";
 import { stateRow } from "../model/inode.ts";
 import { IDS_KEY, STATE_KEY } from "../model/row_keys.ts";

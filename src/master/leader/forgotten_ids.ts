@@ -10,8 +10,8 @@
  * before.
  * @module
  */
-import { messageOf } from "../../common/errors.ts";
-import { type BlockId, CONTAINER_ID_MAX, containerIdOf } from "../../common/ids.ts";
+import { messageOf } from "../../base/common/errors.ts";
+import { type BlockId, CONTAINER_ID_MAX, containerIdOf } from "../../base/common/ids.ts";
 import type { LeaderParts } from "./leader_parts.ts";
 import { SYSTEM } from "./proposer.ts";
 

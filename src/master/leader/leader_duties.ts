@@ -8,9 +8,9 @@
  * @module
  */
 
-import { messageOf, RockpoolError } from "../../common/errors.ts";
-import { ROOT_PATH } from "../../common/path.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
+import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { ROOT_PATH } from "../../base/common/path.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
 import type { MountRow } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { Call } from "../model/api.ts";
 import { at, createMasterFixture, LIST, STATUS, until } from "../namespace/master_fixture.ts";
 import { DOWN_AFTER_MS } from "./circuit_breaker.ts";

@@ -3,7 +3,7 @@
  * fails. They must not do without an answer that the store gave and the journal did not take.
  * @module
  */
-import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../../base/common/errors.ts";
 
 /** The lead is lost or being handed over, or the journal takes no entry. */
 class LeaderError extends RockpoolError {}

@@ -3,9 +3,9 @@
  * @module
  */
 
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
+import type { World } from "../../base/world/ports.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { BlockLocations } from "../model/api.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
-import { clusterMs } from "../../world/cluster_time.ts";
-import { loginTokenId } from "../../world/login_token.ts";
-import type { Clock } from "../../world/ports.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
+import { clusterMs } from "../../base/world/cluster_time.ts";
+import { loginTokenId } from "../../base/world/login_token.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { Call, Principal } from "../model/api.ts";
 import { type LoginToken, loginTokenOf, loginTokens } from "../model/login_token.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";

@@ -2,8 +2,8 @@
  * Events of the namespace, for logs and metrics.
  * @module
  */
-import type { TtlAction } from "../../common/file_facts.ts";
-import type { Path } from "../../common/path.ts";
+import type { TtlAction } from "../../base/common/file_facts.ts";
+import type { Path } from "../../base/common/path.ts";
 
 export type NamespaceEvent =
   /** A client was silent for its timeout, and has lost its locks. */

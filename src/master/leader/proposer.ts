@@ -7,13 +7,13 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { ENTRY_BYTES_MAX } from "../../common/limits.ts";
-import { mark } from "../../common/marks.ts";
-import type { Path } from "../../common/path.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import { clusterMs } from "../../world/cluster_time.ts";
-import type { Clock } from "../../world/ports.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { ENTRY_BYTES_MAX } from "../../base/common/limits.ts";
+import { mark } from "../../base/common/marks.ts";
+import type { Path } from "../../base/common/path.ts";
+import { clusterMs } from "../../base/world/cluster_time.ts";
+import type { Clock } from "../../base/world/ports.ts";
+import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import { type ApplyResult, check } from "../commands/apply.ts";
 import { firstResult, mayBeForgotten } from "../commands/first_results.ts";
 import { checkGuard } from "../commands/session.ts";

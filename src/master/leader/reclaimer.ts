@@ -4,8 +4,8 @@
  * @module
  */
 
-import { messageOf } from "../../common/errors.ts";
-import { DELETE_BATCH } from "../../common/limits.ts";
+import { messageOf } from "../../base/common/errors.ts";
+import { DELETE_BATCH } from "../../base/common/limits.ts";
 import type { LeaderParts } from "./leader_parts.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import { SYSTEM } from "./proposer.ts";

@@ -5,8 +5,8 @@
  * an old build they could not read later entries. Ends a master that is downgraded after that.
  * @module
  */
-import { messageOf } from "../../common/errors.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
+import { messageOf } from "../../base/common/errors.ts";
+import type { Timer, Timers } from "../../base/world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { RULES } from "../model/rules.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";

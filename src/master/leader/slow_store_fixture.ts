@@ -5,7 +5,7 @@
  */
 
 import { posix } from "node:path";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   type Capabilities,
   nameTaken,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readdirSync, symlinkSync, utimesSync } from "node:fs";
 import { test } from "node:test";
-import { type BlockId, ROOT_INODE_ID } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
+import { type BlockId, ROOT_INODE_ID } from "../../base/common/ids.ts";
+import { LIST_BATCH } from "../../base/common/limits.ts";
 import type { UfsStatus } from "../../ufs/under_file_system.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";

@@ -11,14 +11,14 @@
  * @module
  */
 
-import { isRockpoolError, messageOf } from "../../common/errors.ts";
-import type { TtlAction } from "../../common/file_facts.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { InvariantError } from "../../common/invariant.ts";
-import type { Path } from "../../common/path.ts";
-import { clusterMs, passedMs } from "../../world/cluster_time.ts";
-import type { Timer } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import { isRockpoolError, messageOf } from "../../base/common/errors.ts";
+import type { TtlAction } from "../../base/common/file_facts.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { InvariantError } from "../../base/common/invariant.ts";
+import type { Path } from "../../base/common/path.ts";
+import { clusterMs, passedMs } from "../../base/world/cluster_time.ts";
+import type { Timer } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
 import { movesStoredFile } from "../commands/posix/handover.ts";

@@ -8,9 +8,9 @@ import {
   aclEntryText,
   allAclEntries,
   parseAclEntries,
-} from "../../common/acl.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import { ACL_NAMES_MAX } from "../../common/limits.ts";
+} from "../../base/common/acl.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { ACL_NAMES_MAX } from "../../base/common/limits.ts";
 import {
   type AccessList,
   allowedBits,

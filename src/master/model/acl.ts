@@ -19,7 +19,7 @@ import {
   aclEntryText,
   type DefaultAcl,
   GROUP_BITS,
-} from "../../common/acl.ts";
+} from "../../base/common/acl.ts";
 import {
   bool,
   type Codec,
@@ -30,9 +30,9 @@ import {
   text,
   uint,
   type ValueOf,
-} from "../../common/codec.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { ACL_NAME_LENGTH_MAX, ACL_NAMES_MAX } from "../../common/limits.ts";
+} from "../../base/common/codec.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { ACL_NAME_LENGTH_MAX, ACL_NAMES_MAX } from "../../base/common/limits.ts";
 import type { Principal } from "./api.ts";
 
 const named = list(struct({ name: text, bits: uint }));

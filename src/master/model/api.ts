@@ -4,17 +4,17 @@
  * @module
  */
 
-import type { AclAction, AclEntry } from "../../common/acl.ts";
+import type { AclAction, AclEntry } from "../../base/common/acl.ts";
 import type {
   FileFacts,
   MountPointFacts,
   TtlAction,
   WorkerNetAddress,
-} from "../../common/file_facts.ts";
-import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import type { PosixAttributes, PosixFacts } from "../../common/posix.ts";
-import type { FaultCause } from "../../common/worker_faults.ts";
+} from "../../base/common/file_facts.ts";
+import type { BlockId, InodeId, WorkerId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { PosixAttributes, PosixFacts } from "../../base/common/posix.ts";
+import type { FaultCause } from "../../base/common/worker_faults.ts";
 import type { Guard } from "./session.ts";
 
 /**

@@ -3,7 +3,7 @@
  * of backups; see row_keys.ts.
  * @module
  */
-import { bytes, row, struct, uint } from "../../common/codec.ts";
+import { bytes, row, struct, uint } from "../../base/common/codec.ts";
 
 /** A restore in progress. */
 export const restoreRow = row(

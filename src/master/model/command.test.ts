@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { DecodeError } from "../../common/bytes.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
 import { type Command, decodeEntry, encodeEntry, type JournalEntry } from "./command.ts";
 import { minimumRules } from "./command_rules.ts";
 import { RULES } from "./rules.ts";

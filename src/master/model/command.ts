@@ -9,7 +9,7 @@
  * @module
  */
 
-import { DecodeError } from "../../common/bytes.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
 import {
   bool,
   branded,
@@ -29,11 +29,11 @@ import {
   uint,
   union,
   type ValueOf,
-} from "../../common/codec.ts";
-import type { PersistenceState, TtlAction } from "../../common/file_facts.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import { stagedReference } from "../../common/staging.ts";
+} from "../../base/common/codec.ts";
+import type { PersistenceState, TtlAction } from "../../base/common/file_facts.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { stagedReference } from "../../base/common/staging.ts";
 import { aclAction, aclEntry } from "./acl.ts";
 import { loadJob } from "./load_job.ts";
 import { attributeTimes, newTime, special } from "./posix/codecs.ts";

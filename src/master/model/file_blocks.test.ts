@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { type BlockId, containerIdOf, type InodeId, sequenceOf } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
+import { type BlockId, containerIdOf, type InodeId, sequenceOf } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { checkRows, INITIALIZE, Replica, through } from "../commands/state_fixture.ts";
 import { CREATE_FILE } from "../namespace/master_fixture.ts";

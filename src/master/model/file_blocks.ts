@@ -11,8 +11,8 @@
  * The blocks of edits have other numbers, which the inode lists (edits/edit_state.ts).
  * @module
  */
-import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../common/ids.ts";
-import { sequenceOfSerial } from "../../common/revisions.ts";
+import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../base/common/ids.ts";
+import { sequenceOfSerial } from "../../base/common/revisions.ts";
 import type { FileInode } from "./inode.ts";
 
 /** Limit for one file; a client loses at most one with each change of leaders. */

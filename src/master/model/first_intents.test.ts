@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { COMPLETE, newFolder, WatchedUfs } from "../leader/ufs_fixture.ts";
 import {

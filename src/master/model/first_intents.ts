@@ -9,8 +9,8 @@
  * ```
  * @module
  */
-import { row, uint } from "../../common/codec.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
+import { row, uint } from "../../base/common/codec.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 import type { NamespaceEditor } from "./inode_editor.ts";
 import { rulesOf } from "./rules.ts";
 

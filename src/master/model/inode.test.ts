@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DecodeError } from "../../common/bytes.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { idsRow, restoreRow } from "./cluster_rows.ts";
 import {
   type DirectoryInode,

@@ -14,7 +14,7 @@
  * of misreading it, and a cluster without such rows can be downgraded.
  * @module
  */
-import { ByteReader, ByteWriter, DecodeError } from "../../common/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../base/common/bytes.ts";
 import {
   bool,
   bytes,
@@ -28,9 +28,9 @@ import {
   uint,
   union,
   type ValueOf,
-} from "../../common/codec.ts";
-import type { PersistenceState, TtlAction } from "../../common/file_facts.ts";
-import type { InodeId } from "../../common/ids.ts";
+} from "../../base/common/codec.ts";
+import type { PersistenceState, TtlAction } from "../../base/common/file_facts.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { type AccessList, accessListOrNone, type ExtendedAcl, extendedAclOrNone } from "./acl.ts";
 import { inodeId, persistence, properties, ttlAction, xattr } from "./command.ts";
 import { type InodeExtras, inodeExtras } from "./inode_extras.ts";

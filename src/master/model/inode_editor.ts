@@ -10,9 +10,9 @@
  * @module
  */
 
-import { type BlockId, fileIdOf, type InodeId, usableContainerId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import type { KeyValueTransaction } from "../../kv/kv.ts";
+import { type BlockId, fileIdOf, type InodeId, usableContainerId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import type { KeyValueTransaction } from "../../base/kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
 import type { Command } from "./command.ts";
 import { heldBlockIdsOf } from "./edits/revisions.ts";

@@ -7,8 +7,8 @@
  * A tag is never reused. Entries set these fields only under rules that know them (rules.ts).
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { bool, type Codec, list, struct, uint, type ValueOf } from "../../common/codec.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { bool, type Codec, list, struct, uint, type ValueOf } from "../../base/common/codec.ts";
 import { inodeId } from "./command.ts";
 import { editState, layout } from "./edits/edit_state.ts";
 import { attributeTimes, instant, special } from "./posix/codecs.ts";

@@ -3,11 +3,11 @@
  * @module
  */
 
-import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { CONFIGURED_PATH_BYTES_MAX, LIST_BATCH } from "../../common/limits.ts";
-import { byteLengthOf, childOf, namesOf, type Path, ROOT_PATH } from "../../common/path.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
+import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { CONFIGURED_PATH_BYTES_MAX, LIST_BATCH } from "../../base/common/limits.ts";
+import { byteLengthOf, childOf, namesOf, type Path, ROOT_PATH } from "../../base/common/path.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
 import {
   type Inode,

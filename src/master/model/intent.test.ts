@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileIdOf } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
+import { fileIdOf } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
 import { type Command, decodeEntry, encodeEntry } from "./command.ts";
 import { type IntentRow, intentRow } from "./intent.ts";
 

@@ -19,8 +19,8 @@ import {
   uint,
   union,
   type ValueOf,
-} from "../../common/codec.ts";
-import { stagedReference } from "../../common/staging.ts";
+} from "../../base/common/codec.ts";
+import { stagedReference } from "../../base/common/staging.ts";
 import { inodeId, journalEntry } from "./command.ts";
 import { storeVersions } from "./store_version.ts";
 

@@ -6,8 +6,8 @@
  * corrections. It never goes back, so delays and the retention of results are measured in it.
  * @module
  */
-import { containerIdOf } from "../../common/ids.ts";
-import { mark } from "../../common/marks.ts";
+import { containerIdOf } from "../../base/common/ids.ts";
+import { mark } from "../../base/common/marks.ts";
 import type { Inode, StateRow } from "./inode.ts";
 
 /** A clock that is behind by less is waited for. */

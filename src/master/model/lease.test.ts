@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { row } from "../../common/codec.ts";
-import { fileIdOf } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
-import { decodeReceipt, encodeReceipt } from "../../common/staging.ts";
+import { row } from "../../base/common/codec.ts";
+import { fileIdOf } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
+import { decodeReceipt, encodeReceipt } from "../../base/common/staging.ts";
 import { type Command, decodeEntry, encodeEntry, type JournalEntry } from "./command.ts";
 import { inodeExtras } from "./inode_extras.ts";
 import { intentRow } from "./intent.ts";

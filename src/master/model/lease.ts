@@ -13,12 +13,12 @@
  * ```
  * @module
  */
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
-import { nullable, row, struct, text, uint } from "../../common/codec.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import { stagingPathIn } from "../../common/staging.ts";
-import type { KeyValueTransaction } from "../../kv/kv.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
+import { nullable, row, struct, text, uint } from "../../base/common/codec.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { stagingPathIn } from "../../base/common/staging.ts";
+import type { KeyValueTransaction } from "../../base/kv/kv.ts";
 import { inodeId, path } from "./command.ts";
 import type { FileInode, Inode } from "./inode.ts";
 import type { NamespaceView } from "./inode_tree.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
+import { ROOT_INODE_ID } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { CREATE_FILE } from "../namespace/master_fixture.ts";
 import { walkTree } from "./listing.ts";

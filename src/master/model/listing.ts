@@ -5,9 +5,9 @@
  * listing sees some of the concurrent changes and not others, as in any file system.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
-import { childOf, type Path } from "../../common/path.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { LIST_BATCH } from "../../base/common/limits.ts";
+import { childOf, type Path } from "../../base/common/path.ts";
 import type { DirectoryInode, Inode } from "./inode.ts";
 import { type ChildEntry, type NamespaceView, targetOf } from "./inode_tree.ts";
 

@@ -22,9 +22,9 @@ import {
   text,
   uint,
   type ValueOf,
-} from "../../common/codec.ts";
-import { formatSize } from "../../common/units.ts";
-import { visible } from "../../common/visible.ts";
+} from "../../base/common/codec.ts";
+import { formatSize } from "../../base/common/units.ts";
+import { visible } from "../../base/common/visible.ts";
 
 const counts = struct({
   files: uint,

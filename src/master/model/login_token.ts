@@ -11,8 +11,8 @@
  * know them ignore the table.
  * @module
  */
-import { bool, nullable, row, struct, text, uint, type ValueOf } from "../../common/codec.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
+import { bool, nullable, row, struct, text, uint, type ValueOf } from "../../base/common/codec.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 
 export const loginToken = struct({
   user: text,

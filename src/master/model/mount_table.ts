@@ -5,16 +5,16 @@
  * without a trailing slash; a path below the mount is appended as it is.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { isWithin, nameOf, namesOf, type Path, parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { isWithin, nameOf, namesOf, type Path, parsePath } from "../../base/common/path.ts";
 import {
   canonicalLocation,
   isLocationWithin,
   locationsOverlap,
-} from "../../common/store_location.ts";
-import { MASKED } from "../../conf/configuration.ts";
-import { holdsSecret } from "../../conf/keys.ts";
+} from "../../base/common/store_location.ts";
+import { MASKED } from "../../base/conf/configuration.ts";
+import { holdsSecret } from "../../base/conf/keys.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { MountRow } from "./inode.ts";
 

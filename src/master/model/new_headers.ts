@@ -11,7 +11,7 @@ import {
   NO_HEADERS,
   TAGGING,
   taggingOf,
-} from "../../common/object_headers.ts";
+} from "../../base/common/object_headers.ts";
 import type { FileInfo } from "./api.ts";
 import { fieldsOf, OBJECT } from "./edits/content_attributes.ts";
 import { revisionOf, storedRevisionOf } from "./edits/revisions.ts";

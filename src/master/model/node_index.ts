@@ -7,8 +7,8 @@
  * ```
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import type { Inode } from "./inode.ts";
 import type { NamespaceView } from "./inode_tree.ts";
 import { dentryValue, idKey, idOfDentryValue } from "./row_keys.ts";

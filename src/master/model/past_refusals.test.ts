@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { keepRefusal, pastRefusal } from "./past_refusals.ts";
 
 const HOUR_MS = 3_600_000;

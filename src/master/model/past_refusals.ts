@@ -10,8 +10,8 @@
  * ```
  * @module
  */
-import { row, struct, text, uint } from "../../common/codec.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { row, struct, text, uint } from "../../base/common/codec.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { idKey } from "./row_keys.ts";
 
 export const PAST_REFUSALS = 0xfc;

@@ -5,10 +5,10 @@
  * directory, write and execute on it. The superuser may do everything. Messages are Alluxio's.
  * @module
  */
-import { bitsText, modeText } from "../../common/acl.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { ROOT_PATH } from "../../common/path.ts";
-import { STICKY } from "../../common/posix.ts";
+import { bitsText, modeText } from "../../base/common/acl.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { ROOT_PATH } from "../../base/common/path.ts";
+import { STICKY } from "../../base/common/posix.ts";
 import { allowedBits } from "./acl.ts";
 import type { Principal } from "./api.ts";
 import type { Inode } from "./inode.ts";

@@ -2,9 +2,9 @@
  * Index of files that are to be persisted later, sorted by time, so that the leader reads only
  * those that are due. Pure.
  */
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
 
 export const PERSIST_WAITS = 0x0e;
 

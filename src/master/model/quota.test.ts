@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { DecodeError } from "../../common/bytes.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { at, CREATE_DIRECTORY } from "../namespace/master_fixture.ts";
 import { folderQuotas, hasQuotas, type Quota, quotaRow, userQuota, userQuotas } from "./quota.ts";

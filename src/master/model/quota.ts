@@ -9,10 +9,10 @@
  * part of backups. What is used is not stored here, but derived (usage_index.ts).
  * @module
  */
-import { ByteWriter } from "../../common/bytes.ts";
-import { nullable, row, struct, uint, type ValueOf } from "../../common/codec.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { ByteWriter } from "../../base/common/bytes.ts";
+import { nullable, row, struct, uint, type ValueOf } from "../../base/common/codec.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { idKey, idOfKey } from "./row_keys.ts";
 
 export const FOLDER_QUOTAS = 0x0f;

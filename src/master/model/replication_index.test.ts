@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { checkRows, INITIALIZE, Replica, through } from "../commands/state_fixture.ts";
 import { createMasterState, type MasterState } from "../commands/state_machine.ts";
 import { at, CREATE_FILE } from "../namespace/master_fixture.ts";

@@ -9,9 +9,9 @@
  * ```
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import type { FileInode, Inode } from "./inode.ts";
 import { idKey, idOfKey } from "./row_keys.ts";
 

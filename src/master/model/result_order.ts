@@ -8,7 +8,7 @@
  * ```
  * @module
  */
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
 
 const PREFIX_BYTES = 9;
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { DecodeError } from "../../common/bytes.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
 import {
   dedupeRow,
   type Inode,

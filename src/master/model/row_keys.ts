@@ -38,8 +38,8 @@
  * digests. Blocks of a complete file need no rows: all but the last have the block size.
  * @module
  */
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 
 const scratch = new ByteWriter(512);
 

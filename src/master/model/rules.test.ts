@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import type { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { Proposer } from "../leader/proposer.ts";
 import { RulesAdoption, type RulesEvent } from "../leader/rules_adoption.ts";

@@ -24,9 +24,9 @@
  * ```
  * @module
  */
-import { row, uint } from "../../common/codec.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { row, uint } from "../../base/common/codec.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 
 /** The newest rules that this build knows. */
 export const RULES = 15;

@@ -20,11 +20,11 @@ import {
   text,
   uint,
   type ValueOf,
-} from "../../common/codec.ts";
-import type { FileLock } from "../../common/file_lock.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+} from "../../base/common/codec.ts";
+import type { FileLock } from "../../base/common/file_lock.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { idKey, idOfKey } from "./row_keys.ts";
 
 export const SESSIONS = 0x15;

@@ -2,8 +2,8 @@
  * The error for the path of a file that a waiting rename has set aside (commands/replay/).
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 
 export class SetAsideError extends RockpoolError {
   constructor(id: InodeId) {

@@ -8,7 +8,7 @@
  * Pure.
  * @module
  */
-import { parseSkipped, SKIPPED_ATTRIBUTE } from "../../common/skipped_entries.ts";
+import { parseSkipped, SKIPPED_ATTRIBUTE } from "../../base/common/skipped_entries.ts";
 import type { CommandOf } from "./command.ts";
 import type { DirectoryInode } from "./inode.ts";
 

@@ -13,10 +13,10 @@
  * inodes in order of their ids. Meanwhile, changes are written to them as usual.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { decode, encode, oneOf, struct, uint, type ValueOf } from "../../common/codec.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { decode, encode, oneOf, struct, uint, type ValueOf } from "../../base/common/codec.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { inodeId } from "./command.ts";
 import { inodeRow } from "./inode.ts";
 import { asksForCopies, COPIES_TABLE, noteCopies } from "./replication_index.ts";

@@ -2,8 +2,8 @@
  * Finds locations of under stores in the namespace. Pure.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { Path } from "../../common/path.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { Path } from "../../base/common/path.ts";
 import type { Inode } from "./inode.ts";
 import { type NamespaceView, targetOf } from "./inode_tree.ts";
 import type { MountTable } from "./mount_table.ts";

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { list, struct, text, uint } from "../../common/codec.ts";
+import { list, struct, text, uint } from "../../base/common/codec.ts";
 import type { StoreVersion } from "../../ufs/version.ts";
 
 const storeVersion = struct({ ufsFingerprint: text, lengthBytes: uint });

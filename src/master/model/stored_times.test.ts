@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
 import { inodeExtras } from "./inode_extras.ts";
 
 test("the fixture of storedMs decodes to its time, and encodes to the same bytes", () => {

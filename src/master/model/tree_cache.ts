@@ -7,9 +7,9 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueTransaction } from "../../kv/kv.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueTransaction } from "../../base/kv/kv.ts";
 import { idsRow } from "./cluster_rows.ts";
 import { stateRow } from "./inode.ts";
 import { intentRow } from "./intent.ts";

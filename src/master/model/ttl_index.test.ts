@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import type { KeyValueStore } from "../../kv/kv.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { KeyValueStore } from "../../base/kv/kv.ts";
 import { checkTtlIndex, INITIALIZE, Replica, through } from "../commands/state_fixture.ts";
 import { createMasterState } from "../commands/state_machine.ts";
 import { CREATE_DIRECTORY, CREATE_FILE } from "../namespace/master_fixture.ts";

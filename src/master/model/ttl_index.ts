@@ -7,9 +7,9 @@
  * ```
  * @module
  */
-import { ByteReader, ByteWriter } from "../../common/bytes.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { ByteReader, ByteWriter } from "../../base/common/bytes.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { shownPersistenceOf } from "./edits/revisions.ts";
 import type { Inode } from "./inode.ts";
 

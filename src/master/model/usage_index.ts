@@ -17,10 +17,10 @@
  * the sums of directories at once, and those of users while their inodes are deleted.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { decode, encode, oneOf, struct, u64, uint, type ValueOf } from "../../common/codec.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { decode, encode, oneOf, struct, u64, uint, type ValueOf } from "../../base/common/codec.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 import { inodeId } from "./command.ts";
 import { type Inode, inodeRow, NO_PARENT } from "./inode.ts";
 import { hasQuotas, QUOTA_USER_CHARS_MAX, userKey } from "./quota.ts";

@@ -2,7 +2,7 @@
  * Fields that the commands of writers share with their leases (lease.ts). Pure.
  * @module
  */
-import { bool, oneOf, struct, text } from "../../common/codec.ts";
+import { bool, oneOf, struct, text } from "../../base/common/codec.ts";
 
 /**
  * How a new file relates to its path until it is published:

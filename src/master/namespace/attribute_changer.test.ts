@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { XATTR_BYTES_MAX } from "../../common/limits.ts";
+import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { createMaster, newFolder, rejects, root, WatchedUfs } from "../leader/ufs_fixture.ts";
 import type { XattrChange } from "../model/api.ts";

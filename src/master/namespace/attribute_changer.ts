@@ -3,10 +3,10 @@
  * whole tree.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { type Path, ROOT_PATH } from "../../common/path.ts";
-import { notTheWrittenFile } from "../../common/written_file_error.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { type Path, ROOT_PATH } from "../../base/common/path.ts";
+import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { checkMayChangeEntries, walkToExisting } from "../commands/context.ts";
 import { aclCommands } from "../commands/set_acl.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { UfsPlace } from "../../ufs/under_file_system.ts";
 import { createMaster, list, root } from "../leader/ufs_fixture.ts";
 import type { BlockLocation } from "../model/api.ts";

@@ -7,11 +7,11 @@
  * out.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring } from "../../common/errors.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsPlace, UnderFileSystem } from "../../ufs/under_file_system.ts";
-import { orTimeout } from "../../world/waiting.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
 import type { FileInfo } from "../model/api.ts";

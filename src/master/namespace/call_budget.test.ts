@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { KeyValueTransaction } from "../../kv/kv.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import type { KeyValueTransaction } from "../../base/kv/kv.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { NamespaceView } from "../model/inode_tree.ts";
 import {

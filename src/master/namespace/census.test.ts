@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BlockId, blockIdOf, containerIdOf } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
+import { type BlockId, blockIdOf, containerIdOf } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { Census, NO_CENSUS } from "./census.ts";
 import { CREATE_FILE, FakeWorld, until } from "./master_fixture.ts";

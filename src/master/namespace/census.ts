@@ -8,12 +8,12 @@
  * @module
  */
 
-import { ignoring } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { isBlockStored } from "../../common/revisions.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
-import type { Clock, Timer, Timers } from "../../world/ports.ts";
-import { orTimeout, sleep, yieldToEvents } from "../../world/waiting.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { isBlockStored } from "../../base/common/revisions.ts";
+import type { KeyValueReader } from "../../base/kv/kv.ts";
+import type { Clock, Timer, Timers } from "../../base/world/ports.ts";
+import { orTimeout, sleep, yieldToEvents } from "../../base/world/waiting.ts";
 import { storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, inodeRow } from "../model/inode.ts";

@@ -4,7 +4,7 @@
  * So the answer to a read, or its error, waits for the recalls of its path.
  * @module
  */
-import type { Path } from "../../common/path.ts";
+import type { Path } from "../../base/common/path.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { Call, FileSystemMaster } from "../model/api.ts";
 

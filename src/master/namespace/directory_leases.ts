@@ -3,8 +3,8 @@
  * it is recalled (leader/sessions/cache_leases.ts) or a sync is due.
  * @module
  */
-import { childOf, type Path } from "../../common/path.ts";
-import { CALLS_PER_PAGE } from "../../common/renewal_policy.ts";
+import { childOf, type Path } from "../../base/common/path.ts";
+import { CALLS_PER_PAGE } from "../../base/common/renewal_policy.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, DirectoryLease, LeaseOptions } from "../model/api.ts";

@@ -3,8 +3,8 @@
  * locations of its blocks.
  * @module
  */
-import type { Path } from "../../common/path.ts";
-import { isBlockStored } from "../../common/revisions.ts";
+import type { Path } from "../../base/common/path.ts";
+import { isBlockStored } from "../../base/common/revisions.ts";
 import { defaultAclOf, extendedEntries } from "../model/acl.ts";
 import type { BlockInfo, BlockLocations, FileInfo } from "../model/api.ts";
 import { revisionOf, shownPersistenceOf, storedRevisionOf } from "../model/edits/revisions.ts";

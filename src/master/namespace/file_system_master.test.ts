@@ -3,15 +3,15 @@ import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
-import { isRockpoolError, type StatusName } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { isRockpoolError, type StatusName } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import {
   type BlockId,
   fileIdOfBlock,
   type InodeId,
   sequenceOf,
   type WorkerId,
-} from "../../common/ids.ts";
+} from "../../base/common/ids.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { FileInfo } from "../model/api.ts";
 import { type Command, encodeEntry } from "../model/command.ts";

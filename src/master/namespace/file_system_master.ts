@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Path } from "../../common/path.ts";
+import type { Path } from "../../base/common/path.ts";
 import { circuitBreakers } from "../leader/circuit_breaker.ts";
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import { COMPLETE, createMaster, list, rejects, root } from "../leader/ufs_fixture.ts";
 import {
   ALICE,

@@ -3,8 +3,8 @@
  * comparing with the under store.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { Path } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { Path } from "../../base/common/path.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { unpinning } from "../commands/change.ts";
 import { freshnessFor } from "../leader/sync/ufs_loader.ts";

@@ -10,10 +10,10 @@
 
 import { execFile } from "node:child_process";
 import { userInfo } from "node:os";
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
-import type { Clock } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { Principal } from "../model/api.ts";
 
 export interface GroupMapping {

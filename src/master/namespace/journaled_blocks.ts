@@ -3,8 +3,8 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
+import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
 import { checkCommitBlock } from "../commands/create.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { SYSTEM } from "../leader/proposer.ts";

@@ -3,7 +3,7 @@
  * and version, so only the first of each kind gets a whole FileInfo.
  * @module
  */
-import { blockIdOf, containerIdOf } from "../../common/ids.ts";
+import { blockIdOf, containerIdOf } from "../../base/common/ids.ts";
 import type { GrantSigner } from "../leader/sessions/read_grants.ts";
 import type { Call, FileInfo, LeasedChild } from "../model/api.ts";
 import type { FileInode, Inode } from "../model/inode.ts";

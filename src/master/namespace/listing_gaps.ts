@@ -3,9 +3,9 @@
  * that names them, so that nobody takes its entries for all. Other listings are logged.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { visible } from "../../common/visible.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { visible } from "../../base/common/visible.ts";
 import type { ListingParts } from "../model/listing.ts";
 import { SkippedNames } from "../model/skipped_names.ts";
 

@@ -3,8 +3,8 @@
  * mount with a wrong key does not hide all the others.
  * @module
  */
-import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { Loading, Prepared } from "../model/listing.ts";
 

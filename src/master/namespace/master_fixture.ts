@@ -3,22 +3,22 @@
  * controls.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId, MemberId } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId, MemberId } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
+import type { KeyValueStore } from "../../base/kv/kv.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
+import type { Timer, World } from "../../base/world/ports.ts";
 import type {
   CommittedEntry,
   JournalStatus,
   JournalSystem,
   LeadershipEvent,
   StateMachine,
-} from "../../journal/api/journal_system.ts";
-import type { KeyValueStore } from "../../kv/kv.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
-import type { StatePosition } from "../../raft/messages.ts";
+} from "../../consensus/journal/api/journal_system.ts";
+import type { StatePosition } from "../../consensus/raft/messages.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { Timer, World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { createMasterState, type MasterState } from "../commands/state_machine.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";

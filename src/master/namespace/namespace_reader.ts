@@ -6,13 +6,13 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
-import { replacedWhileListed } from "../../common/listing_error.ts";
-import type { Path } from "../../common/path.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { LIST_BATCH } from "../../base/common/limits.ts";
+import { replacedWhileListed } from "../../base/common/listing_error.ts";
+import type { Path } from "../../base/common/path.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
 import { checkNodes } from "../commands/session.ts";
 import type { CallParts } from "../leader/call_parts.ts";

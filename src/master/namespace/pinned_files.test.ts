@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { InodeId } from "../../common/ids.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import type { PersistRow } from "../model/inode.ts";
 import { pinnedFileIds } from "./pinned_files.ts";
 

@@ -2,7 +2,7 @@
  * Lists the files that workers may not evict.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 
 /** Limit for an answer of about 8 MB; workers accept 100 MB. */

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { InodeId } from "../../common/ids.ts";
-import { type Path, ROOT_PATH } from "../../common/path.ts";
-import { Latch } from "../../world/waiting.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { type Path, ROOT_PATH } from "../../base/common/path.ts";
+import { Latch } from "../../base/world/waiting.ts";
 import { firstResult } from "../commands/first_results.ts";
 import type { CallParts } from "../leader/call_parts.ts";
 import { checkEvictable } from "../leader/durability/object_metadata.ts";

@@ -3,8 +3,8 @@
  * @module
  */
 
-import { orNull } from "../../common/or_null.ts";
-import type { Path } from "../../common/path.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import type { Path } from "../../base/common/path.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import { pendingPersistWithin } from "../leader/durability/pending_persists.ts";
 import { SYSTEM } from "../leader/proposer.ts";

@@ -2,8 +2,8 @@
  * The service behind `rockpool top`.
  * @module
  */
-import { ClusterActivity } from "../../proto/gen/rockpool_internal.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+import { ClusterActivity } from "../../network/proto/gen/rockpool_internal.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import { callOf, leaderUnary, type MasterServicePorts, refuse } from "./ports.ts";
 
 export function activityService(ports: MasterServicePorts): ServiceTable {

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { withDistinctPlacement } from "../../common/placement.ts";
-import { ejectionDigest, preferHealthy } from "../../common/worker_faults.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { withDistinctPlacement } from "../../base/common/placement.ts";
+import { ejectionDigest, preferHealthy } from "../../base/common/worker_faults.ts";
 import {
   BlockMasterClientService,
   BlockMasterInfoField,
@@ -15,10 +15,10 @@ import {
   WorkerInfoField,
   type WorkerInfoInit,
   WorkerRange,
-} from "../../proto/gen/block_master.ts";
-import { WorkerOutliers } from "../../proto/gen/rockpool_internal.ts";
-import { ENCODED, type ServiceTable } from "../../rpc/service.ts";
-import { SharedAnswer } from "../../rpc/shared_answer.ts";
+} from "../../network/proto/gen/block_master.ts";
+import { WorkerOutliers } from "../../network/proto/gen/rockpool_internal.ts";
+import { ENCODED, type ServiceTable } from "../../network/rpc/service.ts";
+import { SharedAnswer } from "../../network/rpc/shared_answer.ts";
 import type { TierUsage, WorkerInfo } from "../model/api.ts";
 import { preferResponsive } from "../model/offered_locations.ts";
 import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";

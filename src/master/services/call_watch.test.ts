@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   type CallContext,
   ENCODED,
@@ -9,7 +9,7 @@ import {
   serverStream,
   type UnaryHandler,
   unary,
-} from "../../rpc/service.ts";
+} from "../../network/rpc/service.ts";
 import { type CallWatchOptions, operationTimes, type WatchedCall, watched } from "./call_watch.ts";
 
 const CONTEXT: CallContext = {

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { ProposalTimes } from "../../journal/api/journal_system.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { ProposalTimes } from "../../consensus/journal/api/journal_system.ts";
 import type {
   CallContext,
   Method,
@@ -17,7 +17,7 @@ import type {
   ServerStreamHandler,
   ServiceTable,
   UnaryHandler,
-} from "../../rpc/service.ts";
+} from "../../network/rpc/service.ts";
 
 /**
  * Time spent in the parts of a change. The rest of the total went into checks, locks and loading of

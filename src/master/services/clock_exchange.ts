@@ -3,11 +3,16 @@
  * leader knows at once whether its own is right.
  * @module
  */
-import { ignoring } from "../../common/errors.ts";
-import { MasterRole } from "../../proto/gen/master_role.ts";
-import { authorityOf, type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
-import type { World } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Pauses } from "../../base/world/waiting.ts";
+import { MasterRole } from "../../network/proto/gen/master_role.ts";
+import {
+  authorityOf,
+  type Credentials,
+  openChannel,
+  type RpcChannel,
+} from "../../network/rpc/channel.ts";
 import type { ClusterClock, SkewedMaster } from "../health/cluster_clock.ts";
 import type { MasterGroup } from "./ports.ts";
 

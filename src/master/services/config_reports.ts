@@ -7,10 +7,10 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import type { WorkerId } from "../../common/ids.ts";
-import type { NodeConfiguration, ReportedProperty } from "../../conf/consistency.ts";
-import type { ConfigProperty } from "../../proto/gen/common.ts";
-import type { Clock } from "../../world/ports.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import type { NodeConfiguration, ReportedProperty } from "../../base/conf/consistency.ts";
+import type { Clock } from "../../base/world/ports.ts";
+import type { ConfigProperty } from "../../network/proto/gen/common.ts";
 import type { BlockMaster } from "../model/api.ts";
 
 /** Far more than any quorum has; limits the memory that callers can use. */

@@ -9,19 +9,19 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import { RockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
-import { type Inconsistency, inconsistencies } from "../../conf/consistency.ts";
-import { parseHostPort } from "../../conf/key_spec.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { parsePath } from "../../base/common/path.ts";
+import { type Inconsistency, inconsistencies } from "../../base/conf/consistency.ts";
+import { parseHostPort } from "../../base/conf/key_spec.ts";
 import {
   ConfigStatus,
   type GetConfigReportPResponseInit,
   MetaCommand,
   MetaMasterConfigurationService,
   MetaMasterMasterService,
-} from "../../proto/gen/meta_master.ts";
-import { ConfigurationAdmin } from "../../proto/gen/rockpool_internal.ts";
-import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+} from "../../network/proto/gen/meta_master.ts";
+import { ConfigurationAdmin } from "../../network/proto/gen/rockpool_internal.ts";
+import { type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { Principal } from "../model/api.ts";
 import {
   callOf,

@@ -2,8 +2,8 @@
  * Interface through which the services access a master's configuration.
  * @module
  */
-import type { Path } from "../../common/path.ts";
-import type { ConfigProperty } from "../../proto/gen/common.ts";
+import type { Path } from "../../base/common/path.ts";
+import type { ConfigProperty } from "../../network/proto/gen/common.ts";
 import type { Principal } from "../model/api.ts";
 import type { ConfigReports } from "./config_reports.ts";
 

@@ -3,15 +3,15 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import {
   type BeginEditRequest,
   type EditRequest,
   FileEdits,
   ReplacedBlocks,
-} from "../../proto/gen/edits.ts";
-import type { CallContext, ServiceTable } from "../../rpc/service.ts";
+} from "../../network/proto/gen/edits.ts";
+import type { CallContext, ServiceTable } from "../../network/rpc/service.ts";
 import type { EditRef } from "../commands/edit.ts";
 import type { EditGrant } from "../leader/edits/file_edits.ts";
 import type { FileInfo } from "../model/api.ts";

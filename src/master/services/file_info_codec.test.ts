@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
 import {
   ListStatusPartialPResponse,
   ListStatusPResponse,
-} from "../../proto/gen/file_system_master.ts";
+} from "../../network/proto/gen/file_system_master.ts";
 import type { FileInfo } from "../model/api.ts";
 import { encodeInfos, encodePage } from "./file_info_codec.ts";
 import { fileInfoToWire } from "./wire_codec.ts";

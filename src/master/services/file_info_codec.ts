@@ -11,10 +11,10 @@ import {
   encodeListStatusPartialPResponse,
   encodeListStatusPResponse,
   FileInfo as FileInfoMessage,
-} from "../../proto/gen/file_system_master.ts";
-import { ChildRow, type LeaseDirectoryResponseInit } from "../../proto/gen/sessions.ts";
-import { sharedWriter, type WireWriter } from "../../proto/wire_writer.ts";
-import { ENCODED, type MethodShape } from "../../rpc/service.ts";
+} from "../../network/proto/gen/file_system_master.ts";
+import { ChildRow, type LeaseDirectoryResponseInit } from "../../network/proto/gen/sessions.ts";
+import { sharedWriter, type WireWriter } from "../../network/proto/wire_writer.ts";
+import { ENCODED, type MethodShape } from "../../network/rpc/service.ts";
 import type { DirectoryLease, FileInfo, LeasedChild, ListPage } from "../model/api.ts";
 import { blocksToWire, fileInfoToWire } from "./wire_codec.ts";
 

@@ -3,11 +3,12 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { TtlAction } from "../../common/file_facts.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
-import { type Path, parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { TtlAction } from "../../base/common/file_facts.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { LIST_BATCH } from "../../base/common/limits.ts";
+import { type Path, parsePath } from "../../base/common/path.ts";
+import { hostOfPeer } from "../../base/telemetry/client_names.ts";
 import {
   type CompleteFilePOptions,
   type CreateFilePOptions,
@@ -17,11 +18,10 @@ import {
   type ListStatusPOptions,
   type SetAttributePOptions,
   WritePType,
-} from "../../proto/gen/file_system_master.ts";
-import type { Outbound, ServiceTable } from "../../rpc/service.ts";
-import { aclActionFromWire, aclEntryFromWire } from "../../rpc/wire_acl.ts";
-import { bitsFromWire, modeFromWire } from "../../rpc/wire_mode.ts";
-import { hostOfPeer } from "../../telemetry/client_names.ts";
+} from "../../network/proto/gen/file_system_master.ts";
+import type { Outbound, ServiceTable } from "../../network/rpc/service.ts";
+import { aclActionFromWire, aclEntryFromWire } from "../../network/rpc/wire_acl.ts";
+import { bitsFromWire, modeFromWire } from "../../network/rpc/wire_mode.ts";
 import type {
   CompleteFileOptions,
   FileInfo,

@@ -2,10 +2,10 @@
  * The guards of requests (model/session.ts).
  * @module
  */
-import { isRockpoolError, type StatusName } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
-import type { Guard as WireGuard } from "../../proto/gen/file_system_master.ts";
+import { isRockpoolError, type StatusName } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
+import type { Guard as WireGuard } from "../../network/proto/gen/file_system_master.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { Guard } from "../model/session.ts";
 

@@ -6,16 +6,16 @@
  * "bandwidth"?, "verify"?, "partialListing"?}`.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { type Path, parsePath } from "../../common/path.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { type Path, parsePath } from "../../base/common/path.ts";
 import {
   FileSystemMasterClientService,
   type JobDescription,
   JobProgressReportFormat,
   LoadJobPOptions,
-} from "../../proto/gen/file_system_master.ts";
-import { type JavaObject, readJavaObject } from "../../rpc/java_object.ts";
+} from "../../network/proto/gen/file_system_master.ts";
+import { type JavaObject, readJavaObject } from "../../network/rpc/java_object.ts";
 import type { LoadRequest } from "../leader/replication/load_jobs.ts";
 import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 

@@ -10,17 +10,17 @@
  * @module
  */
 import { randomUUID } from "node:crypto";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
-import { formatHostPort } from "../../conf/key_spec.ts";
-import type { NetAddress } from "../../proto/gen/common.ts";
+import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { formatHostPort } from "../../base/conf/key_spec.ts";
+import type { NetAddress } from "../../network/proto/gen/common.ts";
 import {
   JournalDomain,
   JournalMasterClientService,
   NodeState,
   QuorumServerState,
-} from "../../proto/gen/journal_master.ts";
-import { JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
-import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+} from "../../network/proto/gen/journal_master.ts";
+import { JournalAdmin } from "../../network/proto/gen/rockpool_internal.ts";
+import { type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import {
   type JournalPort,
   leaderChange,

@@ -6,10 +6,10 @@
  * tree. After a failure, it asks for the block's locations again, and then gets them all.
  * @module
  */
-import type { WorkerId } from "../../common/ids.ts";
-import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { Bits } from "../../proto/gen/common.ts";
-import type { GetStatusPOptions } from "../../proto/gen/file_system_master.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import { Bits } from "../../network/proto/gen/common.ts";
+import type { GetStatusPOptions } from "../../network/proto/gen/file_system_master.ts";
 import type { BlockInfo, FileInfo } from "../model/api.ts";
 
 /** Calls for scheduling name no access mode, and Rockpool's clients send no `updateTimestamps`. */

@@ -2,9 +2,9 @@
  * Services for tokens: users and administrators change them, workers ask whose they are.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { LoginTokens, TokenHolders } from "../../proto/gen/rockpool_internal.ts";
-import type { CallContext, ServiceTable } from "../../rpc/service.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { LoginTokens, TokenHolders } from "../../network/proto/gen/rockpool_internal.ts";
+import type { CallContext, ServiceTable } from "../../network/rpc/service.ts";
 import { callOf, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 /** A hundred years. */

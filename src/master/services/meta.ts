@@ -2,17 +2,17 @@
  * Services for information about the masters, for backups, and for metrics.
  * @module
  */
-import { unreachable } from "../../common/invariant.ts";
-import { MetricType } from "../../proto/gen/common.ts";
+import { unreachable } from "../../base/common/invariant.ts";
+import { MetricType } from "../../network/proto/gen/common.ts";
 import {
   type BackupPStatusInit,
   BackupState,
   MasterInfoField,
   type MasterInfoInit,
   MetaMasterClientService,
-} from "../../proto/gen/meta_master.ts";
-import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+} from "../../network/proto/gen/meta_master.ts";
+import { MetricsMasterClientService } from "../../network/proto/gen/metric_master.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import type { BackupStatus } from "../backup/backup_jobs.ts";
 import { configReport } from "./configuration.ts";
 import {

@@ -3,12 +3,14 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import type { InodeId, WorkerId } from "../../common/ids.ts";
-import type { FileSystemMasterCommonPOptions } from "../../proto/gen/file_system_master.ts";
-import type { FileUsage } from "../../proto/gen/file_usage.ts";
-import type { RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import type { InodeId, WorkerId } from "../../base/common/ids.ts";
+import type { ActivityQuery, ActivityReport } from "../../base/telemetry/activity_report.ts";
+import type { HealthReport } from "../../base/telemetry/health_report.ts";
+import type { FileSystemMasterCommonPOptions } from "../../network/proto/gen/file_system_master.ts";
+import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
+import type { RaftReportInit } from "../../network/proto/gen/rockpool_internal.ts";
 import {
   type CallContext,
   type Caller,
@@ -18,9 +20,7 @@ import {
   serverStream,
   type UnaryHandler,
   unary,
-} from "../../rpc/service.ts";
-import type { ActivityQuery, ActivityReport } from "../../telemetry/activity_report.ts";
-import type { HealthReport } from "../../telemetry/health_report.ts";
+} from "../../network/rpc/service.ts";
 import type { BackupJobs } from "../backup/backup_jobs.ts";
 import type { Reported } from "../health/activity.ts";
 import type { FileEdits } from "../leader/edits/file_edits.ts";

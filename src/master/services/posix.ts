@@ -2,12 +2,12 @@
  * Service for links, special files and POSIX attributes.
  * @module
  */
-import { parsePath } from "../../common/path.ts";
-import type { PosixAttributes } from "../../common/posix.ts";
-import { WritePType } from "../../proto/gen/file_system_master.ts";
-import { type MakeNodeRequest, type NewTime, Posix } from "../../proto/gen/posix.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
-import { typeFromWire } from "../../rpc/wire_posix.ts";
+import { parsePath } from "../../base/common/path.ts";
+import type { PosixAttributes } from "../../base/common/posix.ts";
+import { WritePType } from "../../network/proto/gen/file_system_master.ts";
+import { type MakeNodeRequest, type NewTime, Posix } from "../../network/proto/gen/posix.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
+import { typeFromWire } from "../../network/rpc/wire_posix.ts";
 import { invalid } from "../commands/context.ts";
 import type { Call, FileInfo } from "../model/api.ts";
 import type { Special } from "../model/posix/codecs.ts";

@@ -3,13 +3,13 @@
  * a change of the leader they are known again as soon as they have spoken.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   MetaMasterProxyService,
   type ProxyHeartbeatPOptions,
   type ProxyStatusInit,
-} from "../../proto/gen/meta_master.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+} from "../../network/proto/gen/meta_master.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import { leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 /**

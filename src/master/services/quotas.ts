@@ -2,10 +2,10 @@
  * Service for quotas: administrators set them, users see what is left.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
-import { type QuotaLimit, Quotas } from "../../proto/gen/rockpool_internal.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { parsePath } from "../../base/common/path.ts";
+import { type QuotaLimit, Quotas } from "../../network/proto/gen/rockpool_internal.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import type { QuotaList, QuotaOwner } from "../leader/quotas/quotas.ts";
 import {
   callOf,

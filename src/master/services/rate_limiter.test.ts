@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FakeTime } from "../../world/time_fixture.ts";
+import { FakeTime } from "../../base/world/time_fixture.ts";
 import { RateLimiter } from "./rate_limiter.ts";
 
 const NEVER = new AbortController().signal;

@@ -7,16 +7,16 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { sleep } from "../../base/world/waiting.ts";
 import type {
   CallContext,
   Method,
   ServerStreamHandler,
   ServiceTable,
   UnaryHandler,
-} from "../../rpc/service.ts";
-import type { World } from "../../world/ports.ts";
-import { sleep } from "../../world/waiting.ts";
+} from "../../network/rpc/service.ts";
 
 const SAVED_MS = 1000;
 const WAIT_MS_MAX = 10_000;

@@ -4,7 +4,7 @@
  * @module
  */
 import { performance } from "node:perf_hooks";
-import type { CallContext, Presence } from "../../rpc/service.ts";
+import type { CallContext, Presence } from "../../network/rpc/service.ts";
 import type { Call } from "../model/api.ts";
 
 /** Well below the time after which clients give a connection up. */

@@ -12,8 +12,8 @@ import { deliverLate } from "../../../test/fakes/stalling_proxy.ts";
 import {
   BlockMasterClientService,
   BlockMasterWorkerService,
-} from "../../proto/gen/block_master.ts";
-import { Bits, TtlAction } from "../../proto/gen/common.ts";
+} from "../../network/proto/gen/block_master.ts";
+import { Bits, TtlAction } from "../../network/proto/gen/common.ts";
 import {
   FileSystemMasterClientService,
   FileSystemMasterWorkerService,
@@ -23,13 +23,13 @@ import {
   PAclEntryType,
   SetAclAction,
   WritePType,
-} from "../../proto/gen/file_system_master.ts";
+} from "../../network/proto/gen/file_system_master.ts";
 import {
   MetaMasterClientService,
   MetaMasterConfigurationService,
-} from "../../proto/gen/meta_master.ts";
-import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+} from "../../network/proto/gen/meta_master.ts";
+import { ServiceType, ServiceVersionClientService } from "../../network/proto/gen/version.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import type { FileInfo, ListPageOptions } from "../model/api.ts";
 
 const fs = FileSystemMasterClientService.methods;

@@ -12,10 +12,10 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { MasterRole } from "../../proto/gen/master_role.ts";
-import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
-import { type ServiceTable, unary } from "../../rpc/service.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { MasterRole } from "../../network/proto/gen/master_role.ts";
+import { ServiceType, ServiceVersionClientService } from "../../network/proto/gen/version.ts";
+import { type ServiceTable, unary } from "../../network/rpc/service.ts";
 import { activityService } from "./activity.ts";
 import { blockClientService, workerOutliersService } from "./block.ts";
 import {

@@ -2,24 +2,24 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { FILE, startMaster, stopMasters, withStatus } from "../../../test/fakes/masters.ts";
 import { deliverLate } from "../../../test/fakes/stalling_proxy.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { parsePath } from "../../base/common/path.ts";
 import {
   BlockMasterClientService,
   BlockMasterWorkerService,
-} from "../../proto/gen/block_master.ts";
-import { CommandType } from "../../proto/gen/common.ts";
+} from "../../network/proto/gen/block_master.ts";
+import { CommandType } from "../../network/proto/gen/common.ts";
 import {
   FileSystemMasterClientService,
   FileSystemMasterWorkerService,
-} from "../../proto/gen/file_system_master.ts";
+} from "../../network/proto/gen/file_system_master.ts";
 import {
   JournalDomain,
   JournalMasterClientService,
   NodeState,
   QuorumServerState,
-} from "../../proto/gen/journal_master.ts";
+} from "../../network/proto/gen/journal_master.ts";
 import {
   BackupState,
   ConfigStatus,
@@ -28,10 +28,10 @@ import {
   MetaMasterConfigurationService,
   MetaMasterMasterService,
   MetaMasterProxyService,
-} from "../../proto/gen/meta_master.ts";
-import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
-import { ConfigurationAdmin, JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+} from "../../network/proto/gen/meta_master.ts";
+import { MetricsMasterClientService } from "../../network/proto/gen/metric_master.ts";
+import { ConfigurationAdmin, JournalAdmin } from "../../network/proto/gen/rockpool_internal.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
 
 const journal = JournalMasterClientService.methods;

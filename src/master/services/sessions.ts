@@ -2,18 +2,18 @@
  * ClientSessions: sessions, directory leases, file locks and file identity.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { OPEN_BLOCKS_MAX, RENEWALS_MAX } from "../../common/limits.ts";
-import { parsePath } from "../../common/path.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { OPEN_BLOCKS_MAX, RENEWALS_MAX } from "../../base/common/limits.ts";
+import { parsePath } from "../../base/common/path.ts";
 import {
   ClientSessions,
   type LockRequest,
   type OpenSessionRequest,
   type RenewDirectoriesRequest,
-} from "../../proto/gen/sessions.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
-import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+} from "../../network/proto/gen/sessions.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
+import { lockFromWire, lockToWire } from "../../network/rpc/wire_lock.ts";
 import { isStoreFailure } from "../leader/leader_error.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { Call } from "../model/api.ts";

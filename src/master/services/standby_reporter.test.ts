@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startMaster, stopMasters } from "../../../test/fakes/masters.ts";
-import { ConfigurationAdmin } from "../../proto/gen/rockpool_internal.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
+import { FakeTime } from "../../base/world/time_fixture.ts";
+import { ConfigurationAdmin } from "../../network/proto/gen/rockpool_internal.ts";
 import { until } from "../namespace/master_fixture.ts";
 import { StandbyReporter } from "./standby_reporter.ts";
 

@@ -5,11 +5,11 @@
  * The cluster works without them; a failed report is repeated with the next heartbeat.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
-import { MetaCommand, MetaMasterMasterService } from "../../proto/gen/meta_master.ts";
-import { MasterChannel, type MasterChannelOptions } from "../../rpc/master_channel.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { Timer, Timers } from "../../base/world/ports.ts";
+import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
+import { MetaCommand, MetaMasterMasterService } from "../../network/proto/gen/meta_master.ts";
+import { MasterChannel, type MasterChannelOptions } from "../../network/rpc/master_channel.ts";
 import { RULES } from "../model/rules.ts";
 import { revisionOfRules } from "./config_reports.ts";
 import type { ConfigurationPort } from "./configuration_port.ts";

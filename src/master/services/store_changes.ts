@@ -2,8 +2,8 @@
  * Service for what under stores do not have yet: changes, and files that only workers have.
  * @module
  */
-import { UnderStoreAdmin } from "../../proto/gen/rockpool_internal.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+import { UnderStoreAdmin } from "../../network/proto/gen/rockpool_internal.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import { liveWorkerAt } from "./block.ts";
 import { leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
 

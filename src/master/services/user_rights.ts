@@ -3,13 +3,13 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import { parseStagingPath } from "../../common/staging.ts";
-import { notTheWrittenFile } from "../../common/written_file_error.ts";
-import { type CheckUserRequest, UserRights } from "../../proto/gen/rockpool_internal.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { parseStagingPath } from "../../base/common/staging.ts";
+import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
+import { type CheckUserRequest, UserRights } from "../../network/proto/gen/rockpool_internal.ts";
+import type { ServiceTable } from "../../network/rpc/service.ts";
 import type { FileInfo, Principal } from "../model/api.ts";
 import { newHeadersBy } from "../model/new_headers.ts";
 import { READ, WRITE } from "../model/permissions.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { isRockpoolError } from "../../common/errors.ts";
-import { XATTR_BYTES_MAX } from "../../common/limits.ts";
-import { WorkerNetAddress as WireAddress } from "../../proto/gen/common.ts";
-import { LoadMetadataPType } from "../../proto/gen/file_system_master.ts";
-import { modeFromWire, modeToWire } from "../../rpc/wire_mode.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
+import { WorkerNetAddress as WireAddress } from "../../network/proto/gen/common.ts";
+import { LoadMetadataPType } from "../../network/proto/gen/file_system_master.ts";
+import { modeFromWire, modeToWire } from "../../network/rpc/wire_mode.ts";
 import {
   addressFromWire,
   addressToWire,

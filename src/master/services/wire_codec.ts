@@ -8,16 +8,16 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { TtlAction, WorkerNetAddress } from "../../common/file_facts.ts";
-import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../common/ids.ts";
-import { XATTR_BYTES_MAX } from "../../common/limits.ts";
-import { parsePath } from "../../common/path.ts";
-import type { AttributeTimes, Instant, NewAttributes } from "../../common/posix.ts";
-import { serialOf } from "../../common/revisions.ts";
-import type { WorkerInfoInit } from "../../proto/gen/block_master.ts";
-import type * as wire from "../../proto/gen/common.ts";
-import { TtlAction as WireTtlAction } from "../../proto/gen/common.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { TtlAction, WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../base/common/ids.ts";
+import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
+import { parsePath } from "../../base/common/path.ts";
+import type { AttributeTimes, Instant, NewAttributes } from "../../base/common/posix.ts";
+import { serialOf } from "../../base/common/revisions.ts";
+import type { WorkerInfoInit } from "../../network/proto/gen/block_master.ts";
+import type * as wire from "../../network/proto/gen/common.ts";
+import { TtlAction as WireTtlAction } from "../../network/proto/gen/common.ts";
 import {
   type FileInfoInit,
   type FsOpPId,
@@ -27,10 +27,10 @@ import {
   type MountPointInfoInit,
   type SeenPath as SeenPathMessage,
   type SetAttributePOptions,
-} from "../../proto/gen/file_system_master.ts";
-import { XAttrUpdateStrategy } from "../../proto/gen/journal_file.ts";
-import { aclToWire, defaultAclToWire } from "../../rpc/wire_acl.ts";
-import { posixToWire } from "../../rpc/wire_posix.ts";
+} from "../../network/proto/gen/file_system_master.ts";
+import { XAttrUpdateStrategy } from "../../network/proto/gen/journal_file.ts";
+import { aclToWire, defaultAclToWire } from "../../network/rpc/wire_acl.ts";
+import { posixToWire } from "../../network/rpc/wire_posix.ts";
 import type {
   BlockInfo,
   BlocksOnTier,

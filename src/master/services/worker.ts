@@ -6,27 +6,31 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import type { Path } from "../../common/path.ts";
-import { serialOf } from "../../common/revisions.ts";
-import { parseDurationMs } from "../../common/units.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
+import { serialOf } from "../../base/common/revisions.ts";
+import { parseDurationMs } from "../../base/common/units.ts";
+import { hostOfPeer } from "../../base/telemetry/client_names.ts";
 import {
   type BlockHeartbeatPRequest,
   BlockMasterWorkerService,
   type RegisterWorkerPRequest,
-} from "../../proto/gen/block_master.ts";
-import { CommandType } from "../../proto/gen/common.ts";
+} from "../../network/proto/gen/block_master.ts";
+import { CommandType } from "../../network/proto/gen/common.ts";
 import {
   FileSystemMasterJobService,
   FileSystemMasterWorkerService,
   type GetFileInfoPRequest,
   type GetUfsInfoPRequest,
-} from "../../proto/gen/file_system_master.ts";
-import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
-import { bidi, ENCODED, type ServiceTable, unary } from "../../rpc/service.ts";
-import { SharedAnswer } from "../../rpc/shared_answer.ts";
-import { hostOfPeer } from "../../telemetry/client_names.ts";
+} from "../../network/proto/gen/file_system_master.ts";
+import {
+  ClusterIdentity,
+  FoundBlocks,
+  WorkerFarewell,
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { bidi, ENCODED, type ServiceTable, unary } from "../../network/rpc/service.ts";
+import { SharedAnswer } from "../../network/rpc/shared_answer.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
 import { RegistrationQueue } from "../workers/registration_queue.ts";

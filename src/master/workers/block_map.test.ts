@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { type BlockId, blockIdOf } from "../../common/ids.ts";
-import { InvariantError } from "../../common/invariant.ts";
+import { type BlockId, blockIdOf } from "../../base/common/ids.ts";
+import { InvariantError } from "../../base/common/invariant.ts";
 import { BlockMap, type Holder } from "./block_map.ts";
 
 const block = (container: number, sequence = 0): BlockId => blockIdOf(BigInt(container), sequence);

@@ -18,8 +18,8 @@
  * Invariant: from the home slot of a pair's block up to the pair no slot is empty.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 
 /** A registration of a worker: 1 to HOLDER_MAX. */
 export type Holder = number;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId, WorkerId } from "../../common/ids.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, WorkerId } from "../../base/common/ids.ts";
 import type { SoftBlockMaster } from "./block_master.ts";
 import {
   A,

@@ -12,8 +12,8 @@
  * The request to delete a block is repeated until the worker reports that it is removed.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import {
   type BlockId,
   containerIdOf,
@@ -21,9 +21,9 @@ import {
   partialIdOf,
   type WorkerId,
   wholeIdOf,
-} from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import type { Clock } from "../../world/ports.ts";
+} from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type {
   BlockInfo,
   BlockLocation,

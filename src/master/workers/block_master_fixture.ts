@@ -2,9 +2,9 @@
  * A block master with its clock and namespace, and what workers tell it.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { type BlockId, blockIdOf, type WorkerId } from "../../common/ids.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { type BlockId, blockIdOf, type WorkerId } from "../../base/common/ids.ts";
 import type { BlockNamespace, BlocksOnTier } from "../model/api.ts";
 import { type BlockMasterEvent, createBlockMaster, type SoftBlockMaster } from "./block_master.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf } from "../../common/ids.ts";
-import { nodeWorld } from "../../world/node_world.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { nodeWorld } from "../../base/world/node_world.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { createBlockMaster } from "./block_master.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BlockId, blockIdOf, fileIdOfBlock, type WorkerId } from "../../common/ids.ts";
-import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
-import { nodeWorld } from "../../world/node_world.ts";
+import { type BlockId, blockIdOf, fileIdOfBlock, type WorkerId } from "../../base/common/ids.ts";
+import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
+import { nodeWorld } from "../../base/world/node_world.ts";
 import { NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { persistWaitKey } from "../model/persist_wait_index.ts";

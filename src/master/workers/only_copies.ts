@@ -6,9 +6,9 @@
  * seconds.
  * @module
  */
-import { fileIdOfBlock, type InodeId, type WorkerId } from "../../common/ids.ts";
-import type { World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
+import { fileIdOfBlock, type InodeId, type WorkerId } from "../../base/common/ids.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
 import { isSetAside, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { waitPages } from "../model/persist_wait_index.ts";

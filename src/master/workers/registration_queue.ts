@@ -7,7 +7,7 @@
  */
 
 import { performance } from "node:perf_hooks";
-import { sleep } from "../../world/waiting.ts";
+import { sleep } from "../../base/world/waiting.ts";
 
 /** Node accepts one connection in a turn of the event loop, so others need many turns. */
 const PAUSE = { minMs: 2, shareOfBatch: 0.5 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import { offeredLocations } from "../model/offered_locations.ts";
 import {
   A,

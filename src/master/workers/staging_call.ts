@@ -3,16 +3,16 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { decodeReceipt, mustResend } from "../../common/staging.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { decodeReceipt, mustResend } from "../../base/common/staging.ts";
+import { onAbort } from "../../base/world/waiting.ts";
 import type {
   PersistFileRequestInit,
   PersistFileResponse,
   StageFileRequestInit,
   StageFileResponse,
-} from "../../proto/gen/rockpool_internal.ts";
-import type { BidiCall } from "../../rpc/channel.ts";
-import { onAbort } from "../../world/waiting.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import type { BidiCall } from "../../network/rpc/channel.ts";
 import { type PersistResult, type Put, storeErrorOf } from "../leader/durability/persist_task.ts";
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;

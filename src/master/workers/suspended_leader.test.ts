@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf } from "../../common/ids.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
 import type { BlockNamespace, HeartbeatReply } from "../model/api.ts";
 import { createBlockMaster } from "./block_master.ts";
 

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { blockIdOf, fileIdOf } from "../../common/ids.ts";
-import { BlockWorker, type CacheRequest } from "../../proto/gen/block_worker.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { blockIdOf, fileIdOf } from "../../base/common/ids.ts";
+import { BlockWorker, type CacheRequest } from "../../network/proto/gen/block_worker.ts";
 import {
   type PersistFileRequest,
   type PersistFileResponseInit,
   WorkerControl,
-} from "../../proto/gen/rockpool_internal.ts";
-import { GrpcServer } from "../../rpc/grpc_server.ts";
-import { SaslAuthentication } from "../../rpc/sasl.ts";
-import { type ServiceTable, unary } from "../../rpc/service.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { GrpcServer } from "../../network/rpc/grpc_server.ts";
+import { SaslAuthentication } from "../../network/rpc/sasl.ts";
+import { type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";
 import { WorkerControlClient } from "./worker_control.ts";
 

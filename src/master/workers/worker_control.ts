@@ -6,15 +6,15 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import {
   WorkerControl as WorkerControlService,
   WorkerPeers,
-} from "../../proto/gen/rockpool_internal.ts";
-import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { type Credentials, openChannel, type RpcChannel } from "../../network/rpc/channel.ts";
 import type {
   PersistResult,
   PersistTask,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WorkerId } from "../../common/ids.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
 import { WorkerMetrics } from "./worker_metrics.ts";
 
 const [ONE, TWO] = [1n as WorkerId, 2n as WorkerId];

@@ -6,8 +6,8 @@
  * stay in the sums.
  * @module
  */
-import type { WorkerId } from "../../common/ids.ts";
-import type { Clock } from "../../world/ports.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import type { Clock } from "../../base/world/ports.ts";
 
 /** Counters that are summed, by the worker's name for them. */
 export const SUMMED_COUNTERS = [

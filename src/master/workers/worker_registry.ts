@@ -15,10 +15,10 @@
  */
 import { createHash } from "node:crypto";
 import { isIPv4 } from "node:net";
-import { RockpoolError } from "../../common/errors.ts";
-import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import type { WorkerId } from "../../common/ids.ts";
-import type { Clock } from "../../world/ports.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import type { WorkerId } from "../../base/common/ids.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { TierUsage } from "../model/api.ts";
 
 /** Two heartbeats, at one a second. */

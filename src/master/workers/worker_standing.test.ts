@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startMaster, stopMasters, withStatus } from "../../../test/fakes/masters.ts";
-import { type BlockId, blockIdOf } from "../../common/ids.ts";
-import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
-import { WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
+import { type BlockId, blockIdOf } from "../../base/common/ids.ts";
+import { BlockMasterClientService } from "../../network/proto/gen/block_master.ts";
+import { WorkerFarewell } from "../../network/proto/gen/rockpool_internal.ts";
 import { type BlockMasterEvent, createBlockMaster } from "./block_master.ts";
 
 after(stopMasters);

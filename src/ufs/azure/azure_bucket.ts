@@ -18,10 +18,10 @@ import type {
   BlockBlobUploadOptions,
   ListBlobsHierarchySegmentResponse,
 } from "@azure/storage-blob";
-import { RockpoolError } from "../../common/errors.ts";
-import { orNull } from "../../common/or_null.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
-import { sleep } from "../../world/waiting.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
+import { sleep } from "../../base/world/waiting.ts";
 import { formerEtagsOf, withEtag } from "../s3/former_etags.ts";
 import type { NewPart, ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
 import { LEASED, rangeIgnored, S3Error, versionChanged } from "../s3/s3_errors.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 import type { ContainerClient, Pipeline } from "@azure/storage-blob";
-import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
 import { cachedTokens } from "../access_tokens.ts";
 import { pauseAfter } from "../attempts.ts";
 import { isThrottling, s3Error } from "../s3/s3_errors.ts";

@@ -3,8 +3,8 @@
  * @module
  */
 import type { TokenCredentialOptions } from "@azure/identity";
-import { messageOf } from "../../common/errors.ts";
-import { unreachable } from "../../common/invariant.ts";
+import { messageOf } from "../../base/common/errors.ts";
+import { unreachable } from "../../base/common/invariant.ts";
 import { type AccessToken, LOGIN_TIMEOUT_MS } from "../access_tokens.ts";
 import { StoreError } from "../store_error.ts";
 

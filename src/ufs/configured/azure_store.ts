@@ -4,8 +4,8 @@
  */
 
 import { userInfo } from "node:os";
-import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
-import { UfsKeys } from "../../conf/ufs_keys.ts";
+import { ObjectStoreKeys as Keys } from "../../base/conf/object_store_keys.ts";
+import { UfsKeys } from "../../base/conf/ufs_keys.ts";
 import { AzureBucket } from "../azure/azure_bucket.ts";
 import type { AzureCredentials } from "../azure/azure_client.ts";
 import type { AzureIdentity } from "../azure/azure_login.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { JOURNAL_OPTION } from "../../conf/ufs_keys.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { JOURNAL_OPTION } from "../../base/conf/ufs_keys.ts";
 import { HdfsLogStore } from "../hdfs/hdfs_log_store.ts";
 import { LocalLogStore } from "../local/local_log_store.ts";
 import type { LogStore } from "../log_store.ts";

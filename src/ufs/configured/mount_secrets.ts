@@ -5,17 +5,17 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Configuration } from "../../conf/configuration.ts";
-import { holdsSecret } from "../../conf/keys.ts";
-import { SecurityKeys } from "../../conf/security_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { holdsSecret } from "../../base/conf/keys.ts";
+import { SecurityKeys } from "../../base/conf/security_keys.ts";
+import { WatchedFile } from "../../base/world/watched_file.ts";
 import {
   openOptions,
   parseKeyFile,
   SECRETS_FILE,
   type SealingKey,
   sealOptions,
-} from "../../tls/sealed_options.ts";
-import { WatchedFile } from "../../world/watched_file.ts";
+} from "../../network/tls/sealed_options.ts";
 
 export type MountSecrets = {
   /** Does nothing without a key. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration } from "../../conf/load.ts";
+import { loadConfiguration } from "../../base/conf/load.ts";
 import { objectStoreOptions } from "./object_stores.ts";
 import { locate, UnderStores } from "./under_stores.ts";
 

@@ -2,10 +2,10 @@
  * Settings of buckets at Google, Alibaba Cloud, Tencent Cloud and Huawei Cloud.
  * @module
  */
-import { unreachable } from "../../common/invariant.ts";
-import type { KeySpec } from "../../conf/key_spec.ts";
-import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
-import { UfsKeys } from "../../conf/ufs_keys.ts";
+import { unreachable } from "../../base/common/invariant.ts";
+import type { KeySpec } from "../../base/conf/key_spec.ts";
+import { ObjectStoreKeys as Keys } from "../../base/conf/object_store_keys.ts";
+import { UfsKeys } from "../../base/conf/ufs_keys.ts";
 import { type GoogleCredentials, googleSigner } from "../google/google_signer.ts";
 import { COS, googleDialect, OBS, OSS } from "../s3/s3_dialect.ts";
 import type { S3UfsOptions } from "../s3/s3_ufs.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration } from "../../conf/load.ts";
+import { loadConfiguration } from "../../base/conf/load.ts";
 import { FakeS3 } from "../s3/s3_fixture.ts";
 import { checkStore } from "./store_diagnosis.ts";
 

@@ -3,9 +3,9 @@
  * setting is wrong.
  * @module
  */
-import { messageOf, RockpoolError } from "../../common/errors.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import { UfsKeys } from "../../conf/ufs_keys.ts";
+import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import { UfsKeys } from "../../base/conf/ufs_keys.ts";
 import { S3Error, UNTRUSTED } from "../s3/s3_errors.ts";
 import { regionOfEndpoint } from "../s3/s3_region.ts";
 import { S3UnderFileSystem } from "../s3/s3_ufs.ts";

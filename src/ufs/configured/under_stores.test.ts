@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration } from "../../conf/load.ts";
+import { loadConfiguration } from "../../base/conf/load.ts";
 import { underStoreOptions } from "./under_stores.ts";
 
 const HOST = "s3.eu-west-1.amazonaws.com";

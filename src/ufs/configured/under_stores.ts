@@ -6,17 +6,17 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { userInfo } from "node:os";
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { decodeText } from "../../common/decode_text.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { unreachable } from "../../common/invariant.ts";
-import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
-import type { KeySpec } from "../../conf/key_spec.ts";
-import { ObjectStoreKeys } from "../../conf/object_store_keys.ts";
-import { ROOT_OPTION, UfsKeys } from "../../conf/ufs_keys.ts";
-import { KNOWN_STORES } from "../../conf/under_store_uris.ts";
-import { HeaderCache } from "../../world/header_cache.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { decodeText } from "../../base/common/decode_text.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { unreachable } from "../../base/common/invariant.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
+import type { Configuration } from "../../base/conf/configuration.ts";
+import type { KeySpec } from "../../base/conf/key_spec.ts";
+import { ObjectStoreKeys } from "../../base/conf/object_store_keys.ts";
+import { ROOT_OPTION, UfsKeys } from "../../base/conf/ufs_keys.ts";
+import { KNOWN_STORES } from "../../base/conf/under_store_uris.ts";
+import { HeaderCache } from "../../base/world/header_cache.ts";
 import { type HadoopProperties, nameNodesOf, readHadoopSites } from "../hdfs/hadoop_site.ts";
 import type { KerberosLogin } from "../hdfs/hdfs_login.ts";
 import { HdfsUnderFileSystem } from "../hdfs/hdfs_ufs.ts";

@@ -5,7 +5,7 @@
 import { createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { AuthClient, GoogleAuth, JWTInput } from "google-auth-library";
-import { messageOf } from "../../common/errors.ts";
+import { messageOf } from "../../base/common/errors.ts";
 import { type AccessToken, LOGIN_TIMEOUT_MS } from "../access_tokens.ts";
 import { StoreError } from "../store_error.ts";
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { createHash, createHmac } from "node:crypto";
-import { uriEncode } from "../../common/uri_encode.ts";
+import { uriEncode } from "../../base/common/uri_encode.ts";
 import { cachedTokens } from "../access_tokens.ts";
 import type { StoreRequest } from "../s3/s3_dialect.ts";
 import { googleLogin } from "./google_login.ts";

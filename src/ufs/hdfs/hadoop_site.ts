@@ -3,7 +3,7 @@
  * HTTP servers. Pure.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { parseXml } from "./site_xml.ts";
 
 /** How name nodes serve the web: which property has the address, and its default port. */

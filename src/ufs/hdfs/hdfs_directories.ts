@@ -6,7 +6,7 @@
  * That one follows a rename, and fails after a removal.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import type { Confirm, UfsStatus } from "../under_file_system.ts";
 import { objectOf, type WebHdfsClient } from "./webhdfs_client.ts";
 

@@ -3,7 +3,7 @@
  * removed it. HDFS makes missing parents with each write, and the new folder would seem emptied.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { KnownDisks } from "../local/known_disks.ts";
 
 export class HdfsFolder {

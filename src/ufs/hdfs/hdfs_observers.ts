@@ -5,7 +5,7 @@
  * lags. A file that it does not know yet would count as gone, and its rename or removal as done.
  * @module
  */
-import { orTimeout } from "../../world/waiting.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 
 /** The bean whose `State` is "active", "standby" or "observer". */
 export const STATE_BEAN = "Hadoop:service=NameNode,name=NameNodeStatus";

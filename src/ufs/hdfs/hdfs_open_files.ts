@@ -6,7 +6,7 @@
  * files before it names them, so an open file that is not temporary is one of others.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { objectOf, type WebHdfsClient } from "./webhdfs_client.ts";
 

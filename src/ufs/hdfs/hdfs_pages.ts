@@ -3,7 +3,7 @@
  * operation, and give all in one answer.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { objectOf, type Parameters, type WebHdfsClient } from "./webhdfs_client.ts";
 
 export type HdfsPage = {

@@ -7,8 +7,8 @@
  * they have arrived.
  * @module
  */
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { damagedInStore } from "../../common/store_damage.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { damagedInStore } from "../../base/common/store_damage.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import type { UfsReader, UfsStatus } from "../under_file_system.ts";
 import { objectOf, openHdfsStream, type WebHdfsClient } from "./webhdfs_client.ts";

@@ -5,7 +5,7 @@
  * exception. HttpFS ignores them: it replaces no file, and refuses with `false`.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { objectOf, type WebHdfsClient } from "./webhdfs_client.ts";
 
 type Move = { readonly source: string; readonly target: string; readonly replaces: boolean };

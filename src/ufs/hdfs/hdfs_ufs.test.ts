@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { FakeHdfs, serve } from "./hdfs_fixture.ts";
 import { HdfsUnderFileSystem } from "./hdfs_ufs.ts";
 

@@ -14,9 +14,9 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { backgroundTimers } from "../../world/node_world.ts";
-import { sleep } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { backgroundTimers } from "../../base/world/node_world.ts";
+import { sleep } from "../../base/world/waiting.ts";
 import { pauseAfter } from "../attempts.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { findUnknownIn, removeKnownIn, type TreeEntry, type TreeStore } from "../known_tree.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 import type { ClientRequest } from "node:http";
-import { backoffMs } from "../../common/backoff.ts";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
-import { sleep } from "../../world/waiting.ts";
+import { backoffMs } from "../../base/common/backoff.ts";
+import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { sleep } from "../../base/world/waiting.ts";
 import type { UfsStatus, UfsWriter } from "../under_file_system.ts";
 import { answerTo, parsed, textOf, type WebHdfsClient } from "./webhdfs_client.ts";
 

@@ -6,7 +6,7 @@
  * for block transfers. The name node's list of live nodes has both.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 
 /** Data nodes are avoided for this long, since they may be back then. */
 const AVOIDED_MS = 5 * 60_000;

@@ -6,7 +6,7 @@
  * fetched from other places.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 
 export type Element = {
   readonly name: string;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { TestCertificates } from "../../tls/certificate_fixture.ts";
+import { TestCertificates } from "../../network/tls/certificate_fixture.ts";
 import { WebHdfsClient } from "./webhdfs_client.ts";
 
 test("a name node is trusted when its CA is named, or is in the bundle that curl uses", async (t) => {

@@ -20,9 +20,14 @@ import { readFileSync } from "node:fs";
 import { type ClientRequest, type IncomingMessage, type RequestOptions, request } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
-import { storeQuotaExceeded } from "../../common/quota_error.ts";
-import { systemCas } from "../../tls/system_cas.ts";
+import {
+  isRockpoolError,
+  messageOf,
+  RockpoolError,
+  type StatusName,
+} from "../../base/common/errors.ts";
+import { storeQuotaExceeded } from "../../base/common/quota_error.ts";
+import { systemCas } from "../../network/tls/system_cas.ts";
 import { pauseAfter } from "../attempts.ts";
 import { PlainAgent, SecureAgent } from "../http_agents.ts";
 import { StoreClock } from "../store_clock.ts";

@@ -3,7 +3,7 @@
  * @module
  */
 import { execFile } from "node:child_process";
-import { codeOf } from "../../common/errors.ts";
+import { codeOf } from "../../base/common/errors.ts";
 
 /** Looks accounts up with `getent`, and remembers the answers. */
 export class Accounts {

@@ -4,8 +4,8 @@
  */
 import { constants, existsSync, readlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { codeOf } from "../../common/errors.ts";
-import { GroupSync } from "../../world/shared_calls.ts";
+import { codeOf } from "../../base/common/errors.ts";
+import { GroupSync } from "../../base/world/shared_calls.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */

@@ -16,10 +16,10 @@
 
 import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative } from "node:path";
-import { RockpoolError } from "../../common/errors.ts";
-import { Mutex } from "../../world/concurrency.ts";
-import { type MountEntry, mountIn, readMounts } from "../../world/mount_table.ts";
-import { SharedCalls } from "../../world/shared_calls.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { Mutex } from "../../base/world/concurrency.ts";
+import { type MountEntry, mountIn, readMounts } from "../../base/world/mount_table.ts";
+import { SharedCalls } from "../../base/world/shared_calls.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 import { identityOf } from "./local_listing.ts";

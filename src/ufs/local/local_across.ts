@@ -7,7 +7,7 @@
  * @module
  */
 
-import { hasReason, RockpoolError } from "../../common/errors.ts";
+import { hasReason, RockpoolError } from "../../base/common/errors.ts";
 import {
   nameTaken,
   type UfsCopy,

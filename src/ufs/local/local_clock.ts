@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { lstat, unlink, writeFile } from "node:fs/promises";
-import { codeOf } from "../../common/errors.ts";
+import { codeOf } from "../../base/common/errors.ts";
 import type { StoreClock } from "../store_clock.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 

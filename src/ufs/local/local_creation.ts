@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { constants, fstatSync, type Stats } from "node:fs";
 import { chmod, chown, type FileHandle, lstat, open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { codeOf } from "../../common/errors.ts";
+import { codeOf } from "../../base/common/errors.ts";
 import type { TemporaryNotes } from "../temporary_files.ts";
 import { TEMPORARY_PREFIX, type UfsCreateOptions } from "../under_file_system.ts";
 import type { Accounts } from "./accounts.ts";

@@ -18,7 +18,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { Accounts } from "./accounts.ts";
 import { HeldNames } from "./held_folder.ts";

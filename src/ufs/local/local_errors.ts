@@ -2,7 +2,7 @@
  * Turns errors of a local file system into errors of an under store.
  * @module
  */
-import { codeOf, RockpoolError, type StatusName } from "../../common/errors.ts";
+import { codeOf, RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { TOO_LARGE } from "../store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {

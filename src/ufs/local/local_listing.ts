@@ -4,7 +4,7 @@
  */
 import { opendir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { SortedNames } from "../sorted_names.ts";
 import { type TakePiece, TEMPORARY_PREFIX, type UfsStatus } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";

@@ -27,7 +27,7 @@ import {
   unlink,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { codeOf, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
+import { codeOf, messageOf, RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { type LogStore, missingJournal } from "../log_store.ts";
 import { probeFolder, probeLogStore } from "../log_store_probe.ts";
 import { KnownDisks } from "./known_disks.ts";

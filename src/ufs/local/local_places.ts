@@ -19,7 +19,7 @@ import {
   unlink,
 } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
-import { codeOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import type { TreeEntry, TreeStore } from "../known_tree.ts";
 import { type Confirm, nameTaken, TEMPORARY_PREFIX, type UfsMoving } from "../under_file_system.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";

@@ -5,8 +5,8 @@
 
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { codeOf, RockpoolError } from "../../common/errors.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
+import { codeOf, RockpoolError } from "../../base/common/errors.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
 import type { UfsReader } from "../under_file_system.ts";
 import { told } from "./local_errors.ts";
 import type { StoreLimiter } from "./store_limiter.ts";

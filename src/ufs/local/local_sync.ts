@@ -5,7 +5,7 @@
 import { constants } from "node:fs";
 import { open, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { codeOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import type { UfsSyncing } from "../under_file_system.ts";
 import { isSyncNotOffered } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";

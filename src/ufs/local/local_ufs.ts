@@ -19,8 +19,8 @@
 import type { Stats } from "node:fs";
 import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { codeOf, RockpoolError } from "../../common/errors.ts";
-import { SharedCalls } from "../../world/shared_calls.ts";
+import { codeOf, RockpoolError } from "../../base/common/errors.ts";
+import { SharedCalls } from "../../base/world/shared_calls.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { ExactFolders } from "../exact_folders.ts";
 import { findUnknownIn, removeKnownIn, type TreeStore } from "../known_tree.ts";

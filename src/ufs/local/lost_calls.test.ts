@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { MountEntry } from "../../world/mount_table.ts";
+import type { MountEntry } from "../../base/world/mount_table.ts";
 import type { KnownDirectory } from "../under_file_system.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 import { LOOK_EVERY_MS, LostCalls } from "./lost_calls.ts";

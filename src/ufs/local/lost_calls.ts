@@ -7,8 +7,8 @@
  * @module
  */
 import { stat } from "node:fs/promises";
-import { RockpoolError } from "../../common/errors.ts";
-import { type MountEntry, mountIn, recentMounts } from "../../world/mount_table.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { type MountEntry, mountIn, recentMounts } from "../../base/world/mount_table.ts";
 import type { UfsConfirming } from "../under_file_system.ts";
 
 /** Age from which the mounts of a call are compared, and time between two comparisons. */

@@ -12,8 +12,8 @@
  * @module
  */
 import { stat } from "node:fs/promises";
-import { RockpoolError } from "../../common/errors.ts";
-import { mountOver } from "../../world/mount_table.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { mountOver } from "../../base/world/mount_table.ts";
 import type { UfsReader, UfsWriter } from "../under_file_system.ts";
 
 /**

@@ -13,17 +13,17 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { cannotEncrypt, type ServerEncryption, usesKms } from "../../common/encryption.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { cannotEncrypt, type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import {
   NO_HEADERS,
   type ObjectHeaders,
   TAG_COUNT,
   TAGGING,
   taggingOf,
-} from "../../common/object_headers.ts";
-import { orNull } from "../../common/or_null.ts";
+} from "../../base/common/object_headers.ts";
+import { orNull } from "../../base/common/or_null.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { copyAnnotation, listAnnotations } from "./s3_annotations.ts";
 import {

@@ -11,8 +11,8 @@
 
 import { createHash } from "node:crypto";
 import { buffer } from "node:stream/consumers";
-import { RockpoolError } from "../../common/errors.ts";
-import { mapLimited } from "../../world/concurrency.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { mapLimited } from "../../base/world/concurrency.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsPrefix } from "../under_file_system.ts";
 import { compareVersion } from "../version.ts";

@@ -9,7 +9,7 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { HeadObjectCommandOutput, S3Client } from "@aws-sdk/client-s3";
-import { META } from "../../common/object_headers.ts";
+import { META } from "../../base/common/object_headers.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import { dateOf } from "./s3_header_fields.ts";
 import { bare } from "./s3_listing.ts";

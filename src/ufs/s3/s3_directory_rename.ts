@@ -18,8 +18,8 @@
  */
 
 import { createHash, randomBytes } from "node:crypto";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX, type UfsConfirming, type UfsMoving } from "../under_file_system.ts";
 import type { ObjectBucket } from "./s3_client.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
-import { type ServerEncryption, SSE_S3 } from "../../common/encryption.ts";
+import { type ServerEncryption, SSE_S3 } from "../../base/common/encryption.ts";
 import type { MountEncryption } from "./s3_encryption.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 import type { HeadObjectCommandOutput, ServerSideEncryption } from "@aws-sdk/client-s3";
-import { type ServerEncryption, SSE_S3, usesKms } from "../../common/encryption.ts";
-import { ENCRYPTION, NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
+import { type ServerEncryption, SSE_S3, usesKms } from "../../base/common/encryption.ts";
+import { ENCRYPTION, NO_HEADERS, type ObjectHeaders } from "../../base/common/object_headers.ts";
 
 const KEY_ID = `${ENCRYPTION}-aws-kms-key-id`;
 const CONTEXT = `${ENCRYPTION}-context`;

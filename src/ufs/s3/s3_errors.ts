@@ -3,7 +3,7 @@
  * line, and a remedy. They never contain a credential.
  * @module
  */
-import { RockpoolError, type StatusName } from "../../common/errors.ts";
+import { RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { unescaped } from "../hdfs/site_xml.ts";
 import { isFinal, PROXY_REFUSED, StoreError, TOO_LARGE } from "../store_error.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 import { unescape as unescapeQuery } from "node:querystring";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 
 export type ChangedObject = {
   readonly bucket: string;

@@ -10,7 +10,7 @@ import {
   TAG_COUNT,
   TAGGING,
   withoutHeaders,
-} from "../../common/object_headers.ts";
+} from "../../base/common/object_headers.ts";
 import { isFinal } from "../store_error.ts";
 import { encryptionFields, encryptionIn, encryptionMark } from "./s3_encryption.ts";
 import type { BucketTraits } from "./s3_traits.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { typeByExtension } from "../../common/media_types.ts";
+import { typeByExtension } from "../../base/common/media_types.ts";
 import {
   forNewContent,
   type NewHeaders,
@@ -13,9 +13,9 @@ import {
   TAG_COUNT,
   TAGGING,
   taggingOf,
-} from "../../common/object_headers.ts";
-import { orNull } from "../../common/or_null.ts";
-import type { HeaderCache } from "../../world/header_cache.ts";
+} from "../../base/common/object_headers.ts";
+import { orNull } from "../../base/common/or_null.ts";
+import type { HeaderCache } from "../../base/world/header_cache.ts";
 import type { Headers, ObjectVersion } from "../under_file_system.ts";
 import type { S3Bucket } from "./s3_client.ts";
 import { etagsIn, type Look } from "./s3_copy_notes.ts";

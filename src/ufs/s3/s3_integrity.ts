@@ -7,7 +7,7 @@
  * @module
  */
 import { Readable, type Writable } from "node:stream";
-import { messageOf } from "../../common/errors.ts";
+import { messageOf } from "../../base/common/errors.ts";
 import { flatBytesOf, UploadBody } from "./upload_body.ts";
 
 /** For shorter bodies the SDK's hashes cost less than the rest of the request. */

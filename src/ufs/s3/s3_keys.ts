@@ -2,8 +2,8 @@
  * Paths of an under store as keys of S3. Pure.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { OBJECT_KEY_BYTES_MAX } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { OBJECT_KEY_BYTES_MAX } from "../../base/common/limits.ts";
 
 /** Why an object at a new name stops a change. */
 export const IN_THE_WAY = "is not to be replaced";

@@ -19,7 +19,7 @@ import type {
   ListObjectsV2CommandInput,
   S3Client,
 } from "@aws-sdk/client-s3";
-import { uriEncode } from "../../common/uri_encode.ts";
+import { uriEncode } from "../../base/common/uri_encode.ts";
 import { RangeConnections, type ResponseHead } from "../range_connections.ts";
 import type { StoreClock } from "../store_clock.ts";
 import { directConnector } from "./s3_agents.ts";

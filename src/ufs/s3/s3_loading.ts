@@ -6,7 +6,7 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { FakeS3, type Fate } from "./s3_fixture.ts";
 import { S3LogStore } from "./s3_log_store.ts";
 

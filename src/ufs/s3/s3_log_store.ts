@@ -10,7 +10,7 @@
  * @module
  */
 import { type FileHandle, open } from "node:fs/promises";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
 import { requireLogName } from "../log_name.ts";
 import type { LogStore } from "../log_store.ts";

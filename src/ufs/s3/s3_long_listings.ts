@@ -6,7 +6,7 @@
  * only if the one before it has ended with that key again.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { ahead } from "../attempts.ts";
 import type { S3Page } from "./s3_listing.ts";
 

@@ -11,7 +11,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
 import type { ObjectBucket } from "./s3_client.ts";
 import { isThrottling, S3Error } from "./s3_errors.ts";

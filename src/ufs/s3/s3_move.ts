@@ -5,7 +5,7 @@
  * older copy, and the original is removed only in the version that was copied.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { type Confirm, TEMPORARY_PREFIX, type UfsConfirming } from "../under_file_system.ts";
 import type { ObjectBucket } from "./s3_client.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";

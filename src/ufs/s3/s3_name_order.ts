@@ -6,7 +6,7 @@
  * name would hold back a whole page, the store is asked for that directory ahead of its turn.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { isAfter, lastOf, type S3Page } from "./s3_listing.ts";
 
 /** Directories that are asked for with one page. */

@@ -3,7 +3,7 @@
  * them then hides the other.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { isFinal } from "../store_error.ts";
 import { nameTaken } from "../under_file_system.ts";
 import type { ObjectBucket } from "./s3_client.ts";

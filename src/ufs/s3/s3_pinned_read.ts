@@ -6,7 +6,7 @@
 import { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import type { GetObjectCommandOutput } from "@aws-sdk/client-s3";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { RawHeaders } from "./s3_header_fields.ts";
 import { bare } from "./s3_listing.ts";
 

@@ -5,7 +5,7 @@
  * each request waits out throttling: a probe that began anew would meet the same limit.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import type { ObjectBucket } from "./s3_client.ts";

@@ -5,7 +5,7 @@
  * else's by then. Not every store keeps to the condition that a removal can have.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
 import type { ObjectHeads } from "./s3_types.ts";

@@ -3,7 +3,7 @@
  * know that call. A `confirm` is called before each call.
  * @module
  */
-import { forEachLimited } from "../../world/concurrency.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
 import { pauseAfter } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
 import {

@@ -3,7 +3,7 @@
  * stores ignore the conditions on the new name of a copy.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { isFinal } from "../store_error.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { S3Error, versionChanged } from "./s3_errors.ts";

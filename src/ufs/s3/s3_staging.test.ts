@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { INLINE_BYTES_MAX } from "../../common/staging.ts";
+import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 

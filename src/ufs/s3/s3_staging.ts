@@ -5,10 +5,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { ENCRYPTION, type ObjectHeaders } from "../../common/object_headers.ts";
-import type { Staged, StagedObject } from "../../common/staging.ts";
-import { mustResend } from "../../common/staging.ts";
-import { copyOf } from "../../kernels/copy_bytes.ts";
+import { ENCRYPTION, type ObjectHeaders } from "../../base/common/object_headers.ts";
+import type { Staged, StagedObject } from "../../base/common/staging.ts";
+import { mustResend } from "../../base/common/staging.ts";
+import { copyOf } from "../../base/kernels/copy_bytes.ts";
 import type {
   Publishable,
   PutOrder,

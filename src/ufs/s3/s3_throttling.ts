@@ -5,7 +5,7 @@
  */
 
 import type { S3Client } from "@aws-sdk/client-s3";
-import { retry } from "../../world/waiting.ts";
+import { retry } from "../../base/world/waiting.ts";
 import { storeRetries } from "../attempts.ts";
 import { isThrottling } from "./s3_errors.ts";
 

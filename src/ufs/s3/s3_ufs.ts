@@ -12,12 +12,12 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { NO_HEADERS } from "../../common/object_headers.ts";
-import type { StagedUpload } from "../../common/staging.ts";
-import { INLINE_BYTES_MAX } from "../../common/staging.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
-import type { HeaderCache } from "../../world/header_cache.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { NO_HEADERS } from "../../base/common/object_headers.ts";
+import type { StagedUpload } from "../../base/common/staging.ts";
+import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
+import type { HeaderCache } from "../../base/world/header_cache.ts";
 import { ahead } from "../attempts.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";

@@ -8,12 +8,12 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { NO_HEADERS, type ObjectHeaders } from "../../common/object_headers.ts";
-import type { StagedUpload } from "../../common/staging.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { NO_HEADERS, type ObjectHeaders } from "../../base/common/object_headers.ts";
+import type { StagedUpload } from "../../base/common/staging.ts";
+import { settlesWithin } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
-import { settlesWithin } from "../../world/waiting.ts";
 import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,

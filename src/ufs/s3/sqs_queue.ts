@@ -5,7 +5,7 @@
 import { buffer } from "node:stream/consumers";
 import { S3Client } from "@aws-sdk/client-s3";
 import { SignatureV4 } from "@smithy/signature-v4";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { accessConfig, hideNodeWarning } from "./s3_access.ts";
 import { fieldAt } from "./s3_events.ts";
 import { DEFAULT_REGION } from "./s3_region.ts";

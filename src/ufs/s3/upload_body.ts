@@ -3,12 +3,12 @@
  * @module
  */
 import { createHash, subtle } from "node:crypto";
-import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { copyOf } from "../../base/kernels/copy_bytes.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Gatherer } from "../../data_plane/gatherer.ts";
 import { Payload, releaseAll } from "../../data_plane/payload.ts";
 import type { Task } from "../../data_plane/thread_protocol.ts";
-import { copyOf } from "../../kernels/copy_bytes.ts";
 
 /** Shorter pieces are copied together, since each costs a write. */
 const KEPT_BYTES_MIN = 4 * PAGE_BYTES;

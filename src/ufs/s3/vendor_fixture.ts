@@ -9,8 +9,8 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { gunzipSync } from "node:zlib";
-import { canonicalRequest, checkSignature, sha256Hex } from "../../s3/auth/signature.ts";
-import { parameter, parseRequest, type S3Request } from "../../s3/request.ts";
+import { canonicalRequest, checkSignature, sha256Hex } from "../../front_ends/s3/auth/signature.ts";
+import { parameter, parseRequest, type S3Request } from "../../front_ends/s3/request.ts";
 
 export const KEYS = { accessKeyId: "vendor-key", secretAccessKey: "vendor-secret-key" };
 export const TOKEN = "token-of-a-service-account";

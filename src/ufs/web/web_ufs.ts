@@ -9,10 +9,15 @@
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { datedVersion } from "../../common/dated_version.ts";
-import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
-import { retry } from "../../world/waiting.ts";
+import { datedVersion } from "../../base/common/dated_version.ts";
+import {
+  isRockpoolError,
+  messageOf,
+  RockpoolError,
+  type StatusName,
+} from "../../base/common/errors.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
+import { retry } from "../../base/world/waiting.ts";
 import { storeRetries } from "../attempts.ts";
 import { ask } from "../http_ask.ts";
 import { s3Agents } from "../s3/s3_agents.ts";

@@ -6,9 +6,9 @@
  * a second measured so, and the others count as much as the latest of these.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { CallContext } from "../../rpc/service.ts";
-import type { Clock } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { Clock } from "../../base/world/ports.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 
 const SAMPLE_EVERY_MS = 200;
 const CONNECTIONS_MAX = 4096;

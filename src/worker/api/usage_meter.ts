@@ -2,18 +2,18 @@
  * Accounts a worker's reads and writes to their clients and files. Heartbeats carry the sums.
  * @module
  */
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
-import type { CallContext } from "../../rpc/service.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../base/common/ids.ts";
 import {
   OTHERS,
   READ_FOR_PEER,
   RELAYED_READ,
   type Usage,
-} from "../../telemetry/activity_report.ts";
-import { ClientNames } from "../../telemetry/client_names.ts";
-import { type UsageEntry, UsageTable } from "../../telemetry/usage_table.ts";
-import { isLoopbackAddress, ownAddresses } from "../../world/addresses.ts";
-import type { World } from "../../world/ports.ts";
+} from "../../base/telemetry/activity_report.ts";
+import { ClientNames } from "../../base/telemetry/client_names.ts";
+import { type UsageEntry, UsageTable } from "../../base/telemetry/usage_table.ts";
+import { isLoopbackAddress, ownAddresses } from "../../base/world/addresses.ts";
+import type { World } from "../../base/world/ports.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 import { DeliveryTimes } from "./delivery_times.ts";
 import type { WorkerCounters } from "./worker_api.ts";
 

@@ -3,8 +3,8 @@
  * events and counters that they report.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
-import type { MethodShape } from "../../rpc/service.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { MethodShape } from "../../network/rpc/service.ts";
 
 /** Where a worker serves blocks. */
 export type BlockAddress = { readonly host: string; readonly port: number };

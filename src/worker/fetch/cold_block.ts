@@ -2,9 +2,9 @@
  * A block as part of a file in an under store, its sources, and the port that reads them.
  * @module
  */
-import { type BlockId, hasPartialId, sequenceOf } from "../../common/ids.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { Routing } from "../../proto/gen/rockpool_internal.ts";
+import { type BlockId, hasPartialId, sequenceOf } from "../../base/common/ids.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
+import type { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BlockAddress, TreePlace } from "../api/worker_api.ts";
 import type { Span } from "./ordered_read.ts";
 import type { Attempt } from "./range_scheduler.ts";

@@ -10,12 +10,12 @@
  * ends. Invariant: an extent enters the cache only if all its bytes have arrived.
  * @module
  */
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { TransientMap } from "../../common/transient_map.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { TransientMap } from "../../base/common/transient_map.ts";
+import type { Timer, World } from "../../base/world/ports.ts";
+import { Latch } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload, releaseAll, sliceAll } from "../../data_plane/payload.ts";
-import type { Timer, World } from "../../world/ports.ts";
-import { Latch } from "../../world/waiting.ts";
 import type { Pages } from "../store/partial_blocks.ts";
 import type { BlockReads, ColdBlock } from "./cold_block.ts";
 import type { Span } from "./ordered_read.ts";

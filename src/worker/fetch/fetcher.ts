@@ -4,12 +4,12 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import { CHUNK_BYTES, PAGE_BYTES, SMALL_FILE_BYTES } from "../../common/limits.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
+import { CHUNK_BYTES, PAGE_BYTES, SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import { NO_SPARE_SPACE } from "../store/eviction/extras_first.ts";

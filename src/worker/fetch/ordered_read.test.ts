@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { Payload } from "../../data_plane/payload.ts";
-import { checksumMismatch } from "../../rpc/chunks.ts";
+import { checksumMismatch } from "../../network/rpc/chunks.ts";
 import { readInOrder, type Source } from "./ordered_read.ts";
 
 const BLOCK = Buffer.from("abcdefgh");

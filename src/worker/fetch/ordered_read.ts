@@ -4,9 +4,9 @@
  * @module
  */
 
-import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { mark } from "../../common/marks.ts";
+import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { mark } from "../../base/common/marks.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 
 /** A source is asked again after a mismatch: it then finds out whether its disk is the cause. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { FakeTime } from "../../base/world/time_fixture.ts";
 import { Payload } from "../../data_plane/payload.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
 import { type Attempt, RangeScheduler } from "./range_scheduler.ts";
 
 const MiB = 1024 * 1024;

@@ -8,14 +8,14 @@
  * stays free, so one whose store hangs cannot starve the others.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { pageCountOf } from "../../base/kernels/block_kernel.ts";
+import type { Timer, World } from "../../base/world/ports.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload, releaseAll } from "../../data_plane/payload.ts";
-import { pageCountOf } from "../../kernels/block_kernel.ts";
-import type { Timer, World } from "../../world/ports.ts";
 import { StoreLoad } from "./store_load.ts";
 
 /** A mount's running ranges take at most this many times the free memory. */

@@ -6,9 +6,9 @@
  * window. A window grows only when its reader had to wait, so slow readers keep small ones.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { InodeId } from "../../base/common/ids.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
 
 const MiB = 1024 * 1024;
 const FILES_MAX = 4096;

@@ -5,7 +5,7 @@
 import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import type { Clock } from "../../world/ports.ts";
+import type { Clock } from "../../base/world/ports.ts";
 
 const WINDOW_MS_MIN = 500;
 

@@ -6,11 +6,14 @@
  * about as long on any network.
  * @module
  */
-import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type CompareLinksRequest, WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import { type Method, unary } from "../../rpc/service.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
+import {
+  type CompareLinksRequest,
+  WorkerPeers,
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { type Method, unary } from "../../network/rpc/service.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
 import type { Peers } from "../peers/peers.ts";
 

@@ -3,9 +3,9 @@
  * fault or the store's, the leader decides.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { Clock } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { StorePlace } from "../fetch/cold_block.ts";
 
 const STALL_MS = 400;

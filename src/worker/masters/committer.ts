@@ -3,9 +3,9 @@
  * the master has answered.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { DataEvent, LeaderPort } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 

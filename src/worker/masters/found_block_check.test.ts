@@ -11,10 +11,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 
 const id = (container: number) => blockIdOf(BigInt(container), 0);

@@ -8,10 +8,10 @@
  * itself: lost_checksums_check.ts.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { FoundBlocks } from "../../proto/gen/rockpool_internal.ts";
-import type { Timers } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { Timers } from "../../base/world/ports.ts";
+import { Pauses } from "../../base/world/waiting.ts";
+import { FoundBlocks } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { FileStatePort } from "../store/eviction/file_states.ts";

@@ -4,13 +4,13 @@
  * A key is used for ANSWER_MS from when it was requested, and never longer, even without a leader.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring } from "../../common/errors.ts";
-import { UserRights } from "../../proto/gen/rockpool_internal.ts";
-import type { Caller } from "../../rpc/service.ts";
-import type { World } from "../../world/ports.ts";
-import { type GrantedBlock, type GrantKey, isGranted } from "../../world/read_grant.ts";
-import { withTimeLimit } from "../../world/waiting.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { type GrantedBlock, type GrantKey, isGranted } from "../../base/world/read_grant.ts";
+import { withTimeLimit } from "../../base/world/waiting.ts";
+import { UserRights } from "../../network/proto/gen/rockpool_internal.ts";
+import type { Caller } from "../../network/rpc/service.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { ANSWER_MS, LEADER_WAIT_MS } from "./leader_answers.ts";
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { blockIdOf } from "../../common/ids.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 import { CLUSTER_FILE } from "./home_cluster.ts";
 

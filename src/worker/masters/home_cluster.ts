@@ -15,12 +15,12 @@
 import { readFileSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { ClusterIdentity } from "../../proto/gen/rockpool_internal.ts";
-import type { CallOptions, RpcChannel } from "../../rpc/channel.ts";
-import type { Timers } from "../../world/ports.ts";
-import { withTimeLimit } from "../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Timers } from "../../base/world/ports.ts";
+import { withTimeLimit } from "../../base/world/waiting.ts";
+import { ClusterIdentity } from "../../network/proto/gen/rockpool_internal.ts";
+import type { CallOptions, RpcChannel } from "../../network/rpc/channel.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { FileState, FileStatePort } from "../store/eviction/file_states.ts";
 

@@ -2,14 +2,14 @@
  * The worker's calls to the leading master.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import {
   BlockMasterClientService,
   BlockMasterWorkerService,
-} from "../../proto/gen/block_master.ts";
-import type { WorkerNetAddress } from "../../proto/gen/common.ts";
-import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
+} from "../../network/proto/gen/block_master.ts";
+import type { WorkerNetAddress } from "../../network/proto/gen/common.ts";
+import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
 import type { BlockAddress, LeaderCalls, LeaderPort, MountFacts } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { World } from "../../world/ports.ts";
-import { settlesWithin } from "../../world/waiting.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { World } from "../../base/world/ports.ts";
+import { settlesWithin } from "../../base/world/waiting.ts";
 
 /** How long an answer is used after the master would give another one. */
 export const ANSWER_MS = 10_000;

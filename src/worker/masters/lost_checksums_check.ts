@@ -6,9 +6,9 @@
  * After a power cut it may still have that length without all of its bytes; then it is set aside.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { BlockMasterClientService } from "../../network/proto/gen/block_master.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { FileStatePort } from "../store/eviction/file_states.ts";

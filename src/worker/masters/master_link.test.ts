@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BlockId, blockIdOf } from "../../common/ids.ts";
-import { openChannel } from "../../rpc/channel.ts";
-import { nodeWorld } from "../../world/node_world.ts";
+import { type BlockId, blockIdOf } from "../../base/common/ids.ts";
+import { nodeWorld } from "../../base/world/node_world.ts";
+import { openChannel } from "../../network/rpc/channel.ts";
 import type { BlockChange } from "../api/worker_api.ts";
 import { FakeMaster, until } from "../worker_fixture.ts";
 import { CHANGES_MAX, MasterLink } from "./master_link.ts";

@@ -9,17 +9,17 @@
  * @module
  */
 
-import { isRockpoolError, messageOf } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import type { ReportEntry } from "../../conf/report.ts";
-import { BlockMasterWorkerService } from "../../proto/gen/block_master.ts";
-import type { Command, MetricInit, WorkerNetAddress } from "../../proto/gen/common.ts";
-import { CommandType } from "../../proto/gen/common.ts";
-import { WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
-import type { WorkerConditionInit } from "../../proto/gen/worker_condition.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout, Pauses } from "../../world/waiting.ts";
+import { isRockpoolError, messageOf } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { ReportEntry } from "../../base/conf/report.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout, Pauses } from "../../base/world/waiting.ts";
+import { BlockMasterWorkerService } from "../../network/proto/gen/block_master.ts";
+import type { Command, MetricInit, WorkerNetAddress } from "../../network/proto/gen/common.ts";
+import { CommandType } from "../../network/proto/gen/common.ts";
+import { WorkerFarewell } from "../../network/proto/gen/rockpool_internal.ts";
+import type { WorkerConditionInit } from "../../network/proto/gen/worker_condition.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import type { UsageMeter } from "../api/usage_meter.ts";
 import type { BlockChange, MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";

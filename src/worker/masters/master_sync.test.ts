@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { until, withWorker } from "../worker_fixture.ts";
 import type { WorkerOptions } from "../worker_process.ts";
 

@@ -8,9 +8,9 @@
  * answers, because the list may be wrong.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { World } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Pauses } from "../../base/world/waiting.ts";
 import type { MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Leader } from "./leader.ts";

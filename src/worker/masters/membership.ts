@@ -6,12 +6,12 @@
  * masters do. An address that was learned must prove its cluster before it gets a link.
  * @module
  */
-import { ignoring } from "../../common/errors.ts";
-import { parseHostPort } from "../../conf/key_spec.ts";
-import { type GetRoleResponse, MasterRole } from "../../proto/gen/master_role.ts";
-import { authorityOf, type RpcChannel } from "../../rpc/channel.ts";
-import type { Timers } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import { parseHostPort } from "../../base/conf/key_spec.ts";
+import type { Timers } from "../../base/world/ports.ts";
+import { Pauses } from "../../base/world/waiting.ts";
+import { type GetRoleResponse, MasterRole } from "../../network/proto/gen/master_role.ts";
+import { authorityOf, type RpcChannel } from "../../network/rpc/channel.ts";
 import type { MasterAddress } from "./master_sync.ts";
 import { RememberedMasters } from "./remembered_masters.ts";
 

@@ -9,7 +9,7 @@
  * @module
  */
 import { readFileSync } from "node:fs";
-import { replaceFile } from "../../world/replace_file.ts";
+import { replaceFile } from "../../base/world/replace_file.ts";
 
 export const MASTERS_FILE = "worker.masters.json";
 const VERSION = 1;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
+import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
 import { type FakeMaster, type Fixture, until, withWorker } from "../worker_fixture.ts";
 import { STANDING_FILE } from "./service_state.ts";
 

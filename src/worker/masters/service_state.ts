@@ -12,9 +12,9 @@
 import { existsSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { Mutex } from "../../world/concurrency.ts";
-import type { Timers } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { Mutex } from "../../base/world/concurrency.ts";
+import type { Timers } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 
 /** Name of the file that keeps a worker decommissioned over restarts, in a folder of blocks. */
 export const STANDING_FILE = "decommissioned";

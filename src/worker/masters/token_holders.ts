@@ -2,9 +2,9 @@
  * Asks the leading master whose token somebody logs in with.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { TokenHolders } from "../../proto/gen/rockpool_internal.ts";
-import type { World } from "../../world/ports.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { TokenHolders } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { LeaderAnswers } from "./leader_answers.ts";
 

@@ -3,7 +3,7 @@
  * the worker's start.
  * @module
  */
-import { type MetricInit, MetricType } from "../../proto/gen/common.ts";
+import { type MetricInit, MetricType } from "../../network/proto/gen/common.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 
 export function workerMetrics(

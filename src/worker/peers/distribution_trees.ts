@@ -5,9 +5,9 @@
  * worker joins the trees of later blocks last, so it delays nobody there.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { parentOf } from "../../common/placement.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { parentOf } from "../../base/common/placement.ts";
 import type { BlockAddress, TreePlace } from "../api/worker_api.ts";
 
 const TREES_MAX = 1024;

@@ -12,15 +12,15 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { ignoring } from "../../common/errors.ts";
-import { isPartialId } from "../../common/ids.ts";
-import { mark } from "../../common/marks.ts";
-import { byOwnership, placementIdOf } from "../../common/placement.ts";
-import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import { forEachLimited, takeUntil } from "../../world/concurrency.ts";
-import type { World } from "../../world/ports.ts";
-import { Turns } from "../../world/turns.ts";
-import { Idle, Pauses } from "../../world/waiting.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import { isPartialId } from "../../base/common/ids.ts";
+import { mark } from "../../base/common/marks.ts";
+import { byOwnership, placementIdOf } from "../../base/common/placement.ts";
+import { forEachLimited, takeUntil } from "../../base/world/concurrency.ts";
+import type { World } from "../../base/world/ports.ts";
+import { Turns } from "../../base/world/turns.ts";
+import { Idle, Pauses } from "../../base/world/waiting.ts";
+import { WorkerPeers } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BlockAddress, DataEvent } from "../api/worker_api.ts";
 import type { BlockEntry } from "../store/block_entry.ts";
 import type { BlockStore } from "../store/block_store.ts";

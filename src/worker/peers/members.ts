@@ -4,16 +4,16 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { byOwnership, type Candidate } from "../../common/placement.ts";
-import { ejectionFromWire, preferHealthy } from "../../common/worker_faults.ts";
-import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
-import { WorkerOutliers } from "../../proto/gen/rockpool_internal.ts";
-import { Ejections } from "../../rpc/ejections.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { byOwnership, type Candidate } from "../../base/common/placement.ts";
+import { ejectionFromWire, preferHealthy } from "../../base/common/worker_faults.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout, withTimeLimit } from "../../base/world/waiting.ts";
+import { BlockMasterClientService } from "../../network/proto/gen/block_master.ts";
+import { WorkerOutliers } from "../../network/proto/gen/rockpool_internal.ts";
+import { Ejections } from "../../network/rpc/ejections.ts";
 import type { BlockAddress, LeaderCalls } from "../api/worker_api.ts";
 import { blockAddressOf } from "../masters/leader.ts";
 import { peerKey } from "./peers.ts";

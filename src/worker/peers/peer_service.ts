@@ -2,9 +2,9 @@
  * WorkerPeers: the calls between workers, apart from reads.
  * @module
  */
-import { ignoring, RockpoolError } from "../../common/errors.ts";
-import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import { type ServiceTable, unary } from "../../rpc/service.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
+import { WorkerPeers } from "../../network/proto/gen/rockpool_internal.ts";
+import { type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";

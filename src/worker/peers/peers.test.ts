@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { blockIdOf } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import { withWorker } from "../worker_fixture.ts";
 import { Peers } from "./peers.ts";
 

@@ -3,17 +3,17 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import { BlockChunks } from "../../rpc/block_chunks.ts";
-import type { CallOptions, Credentials } from "../../rpc/channel.ts";
-import { ChannelSet } from "../../rpc/channel_set.ts";
-import type { ReadMessageInit } from "../../rpc/read_messages.ts";
-import { readBlockCall } from "../../rpc/read_messages.ts";
-import type { MethodShape } from "../../rpc/service.ts";
-import { CHECK_MS, WorkerLiveness } from "../../rpc/worker_liveness.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { WorkerPeers } from "../../network/proto/gen/rockpool_internal.ts";
+import { BlockChunks } from "../../network/rpc/block_chunks.ts";
+import type { CallOptions, Credentials } from "../../network/rpc/channel.ts";
+import { ChannelSet } from "../../network/rpc/channel_set.ts";
+import type { ReadMessageInit } from "../../network/rpc/read_messages.ts";
+import { readBlockCall } from "../../network/rpc/read_messages.ts";
+import type { MethodShape } from "../../network/rpc/service.ts";
+import { CHECK_MS, WorkerLiveness } from "../../network/rpc/worker_liveness.ts";
 import { VIA_WORKER } from "../api/usage_meter.ts";
 import type { BlockAddress } from "../api/worker_api.ts";
 import type { Pieces, Span } from "../fetch/ordered_read.ts";

@@ -13,11 +13,11 @@
  * deadlock, even if two workers take each other for the owner.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
-import type { Clock } from "../../world/ports.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import type { Clock } from "../../base/world/ports.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { type ColdBlock, type FileLayout, nextBlockOf, type Relay } from "../fetch/cold_block.ts";
 import { TREE_TTL_MS } from "./distribution_trees.ts";
 import type { Members } from "./members.ts";

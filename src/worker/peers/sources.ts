@@ -4,17 +4,17 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
-import { mark } from "../../common/marks.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { mark } from "../../base/common/marks.ts";
+import { pageCountOf } from "../../base/kernels/block_kernel.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout, withTimeLimit } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { pageCountOf } from "../../kernels/block_kernel.ts";
-import { Routing, WorkerPeers } from "../../proto/gen/rockpool_internal.ts";
-import type { Ejections } from "../../rpc/ejections.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout, withTimeLimit } from "../../world/waiting.ts";
+import { Routing, WorkerPeers } from "../../network/proto/gen/rockpool_internal.ts";
+import type { Ejections } from "../../network/rpc/ejections.ts";
 import type { BlockAddress, DataEvent, LeaderPort, TreePlace } from "../api/worker_api.ts";
 import { type BlockReads, type ColdBlock, type Relay, ufsOptionsOf } from "../fetch/cold_block.ts";
 import type { Pieces, Source, Span } from "../fetch/ordered_read.ts";

@@ -12,9 +12,9 @@
  */
 
 import { join } from "node:path";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { forEachLimited } from "../../world/concurrency.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { forEachLimited } from "../../base/world/concurrency.ts";
 import { blockIdNamed } from "./block_names.ts";
 import type { Disk } from "./disk.ts";
 

@@ -2,7 +2,7 @@
  * What the worker knows about each of its blocks, and the answers to a search for room.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 
 const LISTED = 1 << 0;
 const MOVING = 1 << 1;

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import { dataFile, id, inFolder, listing, open, pattern, read, write } from "./store_fixture.ts";

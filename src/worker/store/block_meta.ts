@@ -23,9 +23,9 @@
  * @module
  */
 import { basename, dirname, join } from "node:path";
-import { DecodeError } from "../../common/bytes.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, isPartialId } from "../../common/ids.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, isPartialId } from "../../base/common/ids.ts";
 import { AdoptedFiles } from "./adopted_files.ts";
 import { sortedIds } from "./block_names.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";

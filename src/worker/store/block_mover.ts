@@ -7,10 +7,10 @@
  * files are removed only when nobody uses the block.
  * @module
  */
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import type { Clock, Timers } from "../../world/ports.ts";
-import { Pauses } from "../../world/waiting.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Clock, Timers } from "../../base/world/ports.ts";
+import { Pauses } from "../../base/world/waiting.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import { BlockReader } from "./block_reader.ts";

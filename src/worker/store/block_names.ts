@@ -2,7 +2,7 @@
  * Block ids as names of files.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 
 /** Another spelling of the same number, such as 007, would be a second file for the block. */
 const BLOCK_NAME = /^(0|[1-9][0-9]{0,18})$/;

@@ -7,13 +7,13 @@
  * Only a caller whose own receiver compares them may get pages unseen, with their stored checksums.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Payload } from "../../data_plane/payload.ts";
-import { pageCountOf } from "../../kernels/block_kernel.ts";
 import type { DiskFile } from "./disk.ts";
 import type { CachedPages } from "./page_cache.ts";
 import type { PageChecksums } from "./page_checksums.ts";

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockChange } from "../api/worker_api.ts";

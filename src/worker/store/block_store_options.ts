@@ -3,8 +3,8 @@
  * @module
  */
 
-import type { BlockId } from "../../common/ids.ts";
-import type { Clock, Timers } from "../../world/ports.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Clock, Timers } from "../../base/world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { Disk } from "./disk.ts";
 import type { LrfuFactors } from "./eviction/eviction_order.ts";

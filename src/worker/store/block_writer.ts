@@ -7,10 +7,10 @@
  * possible.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type { TempFile } from "./block_meta.ts";

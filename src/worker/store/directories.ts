@@ -4,10 +4,10 @@
  */
 
 import { dirname } from "node:path";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { isPartialId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import type { Clock } from "../../world/ports.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { isPartialId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import { BlockDirectory } from "./block_meta.ts";
 import type { OpenBlock } from "./block_reader.ts";

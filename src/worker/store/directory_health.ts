@@ -10,10 +10,10 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { formatSize } from "../../common/units.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { formatSize } from "../../base/common/units.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
+import type { Timer, Timers } from "../../base/world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { BlockStoreDeps } from "./block_store_options.ts";
 import type { Directories } from "./directories.ts";

@@ -4,7 +4,7 @@
  * Pure. A closed directory gets no new blocks and keeps those that it has.
  * @module
  */
-import { invariant } from "../../common/invariant.ts";
+import { invariant } from "../../base/common/invariant.ts";
 
 /** Medium of RAM disks. */
 export const MEMORY = "MEM";

@@ -11,9 +11,9 @@ import * as fs from "node:fs";
 import * as fsp from "node:fs/promises";
 import { freemem, totalmem } from "node:os";
 import { dirname } from "node:path";
-import { codeOf, ignoring, messageOf, RockpoolError } from "../../common/errors.ts";
-import { invariant } from "../../common/invariant.ts";
-import { GroupSync } from "../../world/shared_calls.ts";
+import { codeOf, ignoring, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { GroupSync } from "../../base/world/shared_calls.ts";
 
 export interface DiskFile {
   /** Reads until `into` is full or the file ends. @returns bytes read */

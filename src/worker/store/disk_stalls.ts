@@ -8,7 +8,7 @@
  * waiting, since the system would fill a buffer that has another use by then.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 
 /** Checks, a second apart, without progress. Counting them disregards a stall of this process. */
 export const STALLED_CHECKS_MAX = 20;

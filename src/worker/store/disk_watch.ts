@@ -4,9 +4,9 @@
  * such an error or because the folder is gone.
  * @module
  */
-import type { RockpoolError, StatusName } from "../../common/errors.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import type { Clock } from "../../world/ports.ts";
+import type { RockpoolError, StatusName } from "../../base/common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
 import type { DiskStalls } from "./disk_stalls.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";
-import { sequenceOfSerial } from "../../common/revisions.ts";
+import { sequenceOfSerial } from "../../base/common/revisions.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { BlockStore } from "./block_store.ts";
 import { unlessOfDisk } from "./disk.ts";

@@ -3,8 +3,8 @@
  * until that is done.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { OpenBlocks } from "./open_blocks.ts";
 

@@ -6,8 +6,8 @@
  * bytes, and a power cut may have left them incomplete.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { NoChecksums } from "./block_meta.ts";
 import type { Directories } from "./directories.ts";

@@ -2,9 +2,9 @@
  * Computes the checksums of a block's file that a client process wrote by itself.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { DiskFile } from "./disk.ts";
 import type { PageChecksums } from "./page_checksums.ts";

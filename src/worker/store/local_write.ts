@@ -3,9 +3,9 @@
  * path.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import type { WriterHost } from "./block_writer.ts";

@@ -2,7 +2,7 @@
  * Opens a block for a server in the worker's own process, and accounts for its reads.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { BlockReader } from "./block_reader.ts";
 import type { BlockStore } from "./block_store.ts";
 

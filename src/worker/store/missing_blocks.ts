@@ -6,8 +6,8 @@
  * back within an hour are listed again; later ones by the next start.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
-import type { Clock, Timer, Timers } from "../../world/ports.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Clock, Timer, Timers } from "../../base/world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { Directories } from "./directories.ts";

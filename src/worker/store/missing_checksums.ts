@@ -3,8 +3,8 @@
  * its checksum when it is first read.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { BlockMover } from "./block_mover.ts";
 import { type BlockReader, readAll } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";

@@ -2,9 +2,9 @@
  * Moves a block to the medium that a client or the masters ask for.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import type { Clock } from "../../world/ports.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { BlockMover } from "./block_mover.ts";
 import type { RoomMaker } from "./eviction/make_room.ts";
 import type { StorageTiers } from "./storage_tiers.ts";

@@ -4,8 +4,8 @@
  * time.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { OpenBlock } from "./block_reader.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import { PageCache } from "./page_cache.ts";

@@ -9,7 +9,7 @@
  * when the process has read from no device: then it has only waited for a core.
  * @module
  */
-import type { Clock } from "../../world/ports.ts";
+import type { Clock } from "../../base/world/ports.ts";
 
 /** A read of a few cached pages takes some 50 µs; a busy machine may interrupt it for longer. */
 const WAIT_MS = 10;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DecodeError } from "../../common/bytes.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import {

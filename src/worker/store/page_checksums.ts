@@ -19,12 +19,12 @@
  * is wrong. A new layout gets a new digit in the magic.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { invariant } from "../../common/invariant.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import { pageCountOf } from "../../kernels/block_kernel.ts";
 
 const MAGIC = 0x3153_4547_4150_5052n; // "RPPAGES1" read as little-endian 64 bits
 const HEADER_BYTES = 32;

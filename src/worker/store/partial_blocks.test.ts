@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { partialIdOf } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { partialIdOf } from "../../base/common/ids.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { BlockStore } from "./block_store.ts";
 import { unlessOfDisk } from "./disk.ts";

@@ -6,10 +6,10 @@
  * after any fault it is simply dropped. With its last page it is renamed to an ordinary block.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockReader } from "./block_reader.ts";

@@ -15,13 +15,13 @@
  * synced: after a power cut an entry may lack its bytes, which the check of each read finds.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { DecodeError } from "../../base/common/bytes.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { PAGE_ENTRY_BYTES, pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import { PAGE_ENTRY_BYTES, pageCountOf } from "../../kernels/block_kernel.ts";
 import type { Disk, DiskFile, OpenMode } from "./disk.ts";
 import { PageChecksumBuilder, type PageChecksums } from "./page_checksums.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync, truncateSync } from "node:fs";
 import { test } from "node:test";
-import { Latch } from "../../world/waiting.ts";
+import { Latch } from "../../base/world/waiting.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
 import {
   dataFile,

@@ -11,11 +11,11 @@
  * @module
  */
 
-import type { RockpoolError } from "../../common/errors.ts";
-import { type BlockId, isPartialId } from "../../common/ids.ts";
-import { forEachLimited, takeUntil } from "../../world/concurrency.ts";
-import type { Timers } from "../../world/ports.ts";
-import { Latch, Pauses } from "../../world/waiting.ts";
+import type { RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, isPartialId } from "../../base/common/ids.ts";
+import { forEachLimited, takeUntil } from "../../base/world/concurrency.ts";
+import type { Timers } from "../../base/world/ports.ts";
+import { Latch, Pauses } from "../../base/world/waiting.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { RecoveredBlock } from "./block_meta.ts";

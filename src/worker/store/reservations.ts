@@ -2,9 +2,9 @@
  * Room for blocks that are being written: reserves it, extends it, and makes more on a full disk.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { type BlockId, wholeIdOf } from "../../common/ids.ts";
-import type { Clock } from "../../world/ports.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, wholeIdOf } from "../../base/common/ids.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
 import { MEMORY, type PlacementWish } from "./directory_quotas.ts";

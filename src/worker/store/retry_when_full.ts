@@ -8,8 +8,8 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import { retry } from "../../world/waiting.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { retry } from "../../base/world/waiting.ts";
 
 /**
  * Mostly the second try succeeds. The limit keeps a program that fills the disk again at once from

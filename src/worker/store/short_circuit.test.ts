@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataFile, id, inFolder, open, pattern, write } from "./store_fixture.ts";
 
 const { signal } = new AbortController();

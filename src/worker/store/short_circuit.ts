@@ -5,8 +5,8 @@
  * that it held before. So a block found at start-up is verified before it is first lent.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import { type BlockReader, readAll } from "./block_reader.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
 import { QUESTIONS_MIN, StorageTiers } from "./storage_tiers.ts";
 

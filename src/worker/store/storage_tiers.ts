@@ -16,9 +16,9 @@
  * `noteNeeded`, and tries again.
  * @module
  */
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { fileIdOfBlock } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { fileIdOfBlock } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import {
   BlockEntry,
   type BlockFacts,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { BlockId } from "../../common/ids.ts";
-import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { DirectorySpec, PlacementWish } from "./directory_quotas.ts";
 import { LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";

@@ -10,7 +10,7 @@
  * leaves the disks for memory only from a directory that fails.
  * @module
  */
-import { isPartialId } from "../../common/ids.ts";
+import { isPartialId } from "../../base/common/ids.ts";
 import type { BlockEntry, Placement, Questions } from "./block_entry.ts";
 import type { SearchTimes, StorageTiers } from "./storage_tiers.ts";
 

@@ -2,14 +2,14 @@
  * Writes and reads whole blocks in the tests of a worker.
  * @module
  */
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import {
   BlockWorker,
   type ReadRequestInit,
   type WriteRequestCommandInit,
-} from "../../proto/gen/block_worker.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
-import { writeBlockShape } from "../../rpc/write_messages.ts";
+} from "../../network/proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
+import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 
 export async function writeBlock(
   channel: RpcChannel,

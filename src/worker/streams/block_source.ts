@@ -3,11 +3,11 @@
  * @module
  */
 
-import { ignoring, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
-import { withTimeLimit } from "../../world/waiting.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { withTimeLimit } from "../../base/world/waiting.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import { isInUfs } from "./cache_jobs.ts";

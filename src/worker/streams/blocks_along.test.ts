@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { blockIdOf } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { writeBlockShape } from "../../rpc/write_messages.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { type Fixture, withWorker } from "../worker_fixture.ts";
 
 const BLOCK_BYTES = 2 * CHUNK_BYTES;

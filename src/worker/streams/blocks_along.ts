@@ -6,10 +6,10 @@
  * copy: then the rest of the file is not cached either.
  * @module
  */
-import { isRockpoolError, messageOf } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError, messageOf } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { WriteRequestCommand } from "../../proto/gen/block_worker.ts";
+import type { WriteRequestCommand } from "../../network/proto/gen/block_worker.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { Sink } from "./write_ufs_file.ts";
 

@@ -8,10 +8,10 @@
  * @module
  */
 import { setMaxListeners } from "node:events";
-import { ignoring, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import { Semaphores } from "../../world/concurrency.ts";
+import { ignoring, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { Semaphores } from "../../base/world/concurrency.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { BlockAddress, DataEvent } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Demand } from "../fetch/fetcher.ts";
 import type { Span } from "../fetch/ordered_read.ts";

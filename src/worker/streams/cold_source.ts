@@ -4,8 +4,8 @@
  * @module
  */
 
-import { isRockpoolError } from "../../common/errors.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Fetched } from "../fetch/extents.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { blockIdOf, fileIdOf } from "../../common/ids.ts";
-import type { CheckUserRequest } from "../../proto/gen/rockpool_internal.ts";
-import { signGrant } from "../../world/read_grant.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { blockIdOf, fileIdOf } from "../../base/common/ids.ts";
+import { signGrant } from "../../base/world/read_grant.ts";
+import { FakeTime } from "../../base/world/time_fixture.ts";
+import type { CheckUserRequest } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { CheckedAccess } from "./data_access.ts";
 

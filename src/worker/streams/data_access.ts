@@ -9,17 +9,17 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, sequenceOf } from "../../common/ids.ts";
-import { mark } from "../../common/marks.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock, sequenceOf } from "../../base/common/ids.ts";
+import { mark } from "../../base/common/marks.ts";
+import type { World } from "../../base/world/ports.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import {
   type CheckUserRequestInit,
   type CheckUserResponse,
   UserRights,
-} from "../../proto/gen/rockpool_internal.ts";
-import type { CallContext } from "../../rpc/service.ts";
-import type { World } from "../../world/ports.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { GrantKeys } from "../masters/grant_keys.ts";
 import { LeaderAnswers } from "../masters/leader_answers.ts";

@@ -3,20 +3,20 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
-import { CHUNK_BYTES, PAGE_BYTES, READ_WINDOW_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
+import { CHUNK_BYTES, PAGE_BYTES, READ_WINDOW_BYTES } from "../../base/common/limits.ts";
 import type {
   ReadRequestInit,
   WriteRequestCommandInit,
   WriteResponse,
-} from "../../proto/gen/block_worker.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
-import { openChannel } from "../../rpc/channel.ts";
-import type { MethodShape } from "../../rpc/service.ts";
-import { writeBlockShape } from "../../rpc/write_messages.ts";
+} from "../../network/proto/gen/block_worker.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
+import { openChannel } from "../../network/rpc/channel.ts";
+import type { MethodShape } from "../../network/rpc/service.ts";
+import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import type { Fixture } from "../worker_fixture.ts";
 import { until, withWorker } from "../worker_fixture.ts";
 

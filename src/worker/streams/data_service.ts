@@ -4,20 +4,25 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import {
+  isRockpoolError,
+  messageOf,
+  RockpoolError,
+  STATUS_CODES,
+} from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { Semaphore } from "../../base/world/concurrency.ts";
 import {
   type AsyncCacheRequest,
   BlockWorker,
   type CacheRequest,
   type LoadRequest,
   TaskStatus,
-} from "../../proto/gen/block_worker.ts";
-import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
-import { readBlockShape } from "../../rpc/read_messages.ts";
-import { bidi, type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
-import { writeBlockShape } from "../../rpc/write_messages.ts";
-import { Semaphore } from "../../world/concurrency.ts";
+} from "../../network/proto/gen/block_worker.ts";
+import { HeldBlocks, WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
+import { readBlockShape } from "../../network/rpc/read_messages.ts";
+import { bidi, type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
+import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";

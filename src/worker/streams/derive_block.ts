@@ -5,20 +5,20 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
-import { invariant } from "../../common/invariant.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { serialOf } from "../../common/revisions.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { serialOf } from "../../base/common/revisions.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import {
   BlockEdits,
   type DeriveBlockRequest,
   type DerivedBlock,
   ReplacedBlocks,
-} from "../../proto/gen/edits.ts";
-import { bidi, type ServiceTable } from "../../rpc/service.ts";
+} from "../../network/proto/gen/edits.ts";
+import { bidi, type ServiceTable } from "../../network/rpc/service.ts";
 import type { Pieces } from "../fetch/ordered_read.ts";
 import type { Extension } from "../store/block_store.ts";
 import { type OverflowingWrite, openOverflowing } from "./overflow_write.ts";

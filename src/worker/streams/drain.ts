@@ -9,14 +9,14 @@
  * named in a `drainIncomplete` event. Commands that stop workers show these events to their user.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout, sleep } from "../../base/world/waiting.ts";
 import {
   type DrainResponse,
   type FileGroup,
   WorkerFarewell,
-} from "../../proto/gen/rockpool_internal.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout, sleep } from "../../world/waiting.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls, MasterEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { DataAccess } from "./data_access.ts";
 

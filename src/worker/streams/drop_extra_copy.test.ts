@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { comparePlaces, type Place } from "../../common/copy_order.ts";
-import { type BlockId, blockIdOf } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import { comparePlaces, type Place } from "../../base/common/copy_order.ts";
+import { type BlockId, blockIdOf } from "../../base/common/ids.ts";
+import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { withWorker } from "../worker_fixture.ts";
 
 const BYTES = Buffer.from("some bytes that two workers have");

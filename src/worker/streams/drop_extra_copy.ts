@@ -7,9 +7,9 @@
  * removed.
  * @module
  */
-import { comparePlaces, type Place } from "../../common/copy_order.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { comparePlaces, type Place } from "../../base/common/copy_order.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
 

@@ -2,18 +2,21 @@
  * StoredHeaders: the headers and tags that a file has in its bucket.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { ignoring, RockpoolError } from "../../common/errors.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
 import {
   type ObjectHeaders,
   TAG_COUNT,
   TAGGING,
   withoutHeaders,
-} from "../../common/object_headers.ts";
-import { type GetHeadersRequest, StoredHeaders } from "../../proto/gen/rockpool_internal.ts";
-import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+} from "../../base/common/object_headers.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
+import {
+  type GetHeadersRequest,
+  StoredHeaders,
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { DataAccess } from "./data_access.ts";
 import { requiredBlockId } from "./local_block.ts";
 import type { Mounts } from "./mounts.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RequestType } from "../../proto/gen/block_worker.ts";
-import { HeldBlocks } from "../../proto/gen/rockpool_internal.ts";
+import { RequestType } from "../../network/proto/gen/block_worker.ts";
+import { HeldBlocks } from "../../network/proto/gen/rockpool_internal.ts";
 import { withWorker } from "../worker_fixture.ts";
 import { writeBlock } from "./block_calls_fixture.ts";
 

@@ -5,7 +5,7 @@
  * throw a runtime exception that hides the reason, and would not try the read again.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 
 export function forJava(error: unknown): unknown {
   if (!isRockpoolError(error) || !error.message.includes("%")) return error;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deliverLate } from "../../../test/fakes/stalling_proxy.ts";
-import { blockIdOf } from "../../common/ids.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { until, withWorker } from "../worker_fixture.ts";
 import { writeBlock } from "./block_calls_fixture.ts";
 

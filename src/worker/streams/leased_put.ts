@@ -2,11 +2,11 @@
  * A PUT that is cut off unless the leader keeps renewing its lease (`PUT_LEASE_MS`).
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import { mark } from "../../common/marks.ts";
-import { PUT_LEASE_MS } from "../../common/staging.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { mark } from "../../base/common/marks.ts";
+import { PUT_LEASE_MS } from "../../base/common/staging.ts";
+import type { Timer, Timers } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 
 const RENEW_MS = PUT_LEASE_MS / 6;
 

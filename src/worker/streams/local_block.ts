@@ -7,16 +7,16 @@
  * the checksums and completes the block; if the stream ends in any other way, the file is deleted.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import type {
   CreateLocalBlockRequest,
   CreateLocalBlockResponseInit,
   OpenLocalBlockRequest,
   OpenLocalBlockResponseInit,
-} from "../../proto/gen/block_worker.ts";
-import type { BidiHandler } from "../../rpc/service.ts";
+} from "../../network/proto/gen/block_worker.ts";
+import type { BidiHandler } from "../../network/rpc/service.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/eviction/make_room.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import type { BlockHold } from "../store/short_circuit.ts";

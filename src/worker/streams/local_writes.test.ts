@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BlockId } from "../../common/ids.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { FakeTime } from "../../base/world/time_fixture.ts";
 import { nodeDisk } from "../store/disk.ts";
 import { LocalBlock, type LocalBlockParts } from "../store/local_write.ts";
 import { PromisedRoom } from "../store/promised_room.ts";

@@ -6,8 +6,8 @@
  * so the end of the first one does not remove it.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Timer, Timers } from "../../base/world/ports.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 
 /** How long a block waits for the stream that goes on with it. Clients open that at once. */

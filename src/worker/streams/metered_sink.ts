@@ -2,10 +2,10 @@
  * Accounts the bytes and waits of a WriteBlock stream to its client.
  * @module
  */
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { parseStagingPath } from "../../common/staging.ts";
-import { RequestType, type WriteRequestCommand } from "../../proto/gen/block_worker.ts";
-import type { CallContext } from "../../rpc/service.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { parseStagingPath } from "../../base/common/staging.ts";
+import { RequestType, type WriteRequestCommand } from "../../network/proto/gen/block_worker.ts";
+import type { CallContext } from "../../network/rpc/service.ts";
 import type { UsageMeter } from "../api/usage_meter.ts";
 import type { Sink } from "./write_ufs_file.ts";
 

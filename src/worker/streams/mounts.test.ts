@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { World } from "../../base/world/ports.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { World } from "../../world/ports.ts";
 import type { LeaderPort, MountFacts } from "../api/worker_api.ts";
 import { isBelow, Mounts } from "./mounts.ts";
 

@@ -7,15 +7,15 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { ROOT_MOUNT_ID } from "../../common/ids.ts";
-import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { ROOT_MOUNT_ID } from "../../base/common/ids.ts";
+import { canonicalLocation, isLocationWithin } from "../../base/common/store_location.ts";
+import { SingleFlight } from "../../base/world/concurrency.ts";
+import type { World } from "../../base/world/ports.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
-import { SingleFlight } from "../../world/concurrency.ts";
-import type { World } from "../../world/ports.ts";
-import { orTimeout } from "../../world/waiting.ts";
 import type { LeaderPort, MountFacts } from "../api/worker_api.ts";
 
 const FACTS_TTL_MS = 1000;

@@ -3,7 +3,7 @@
  * block's file, where no rename moves them.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { overflowName, TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { LeaderPort, OverflowPlace, OverflowStores } from "../api/worker_api.ts";
 import type { Mounts } from "./mounts.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";

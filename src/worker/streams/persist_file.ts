@@ -7,15 +7,15 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
-import { encodeReceipt, type Staged, type StagedUpload } from "../../common/staging.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
+import { encodeReceipt, type Staged, type StagedUpload } from "../../base/common/staging.ts";
 import type {
   PersistFileRequest,
   PersistFileResponse,
   StoredPrefix,
-} from "../../proto/gen/rockpool_internal.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { UfsPrefix, UfsStaging, UfsStagingWriter } from "../../ufs/under_file_system.ts";

@@ -7,19 +7,19 @@
  * its reservation. While the request runs, repeated orders renew its lease.
  * @module
  */
-import { RockpoolError, STATUS_CODES } from "../../common/errors.ts";
-import { mark } from "../../common/marks.ts";
-import { mustResend } from "../../common/staging.ts";
+import { RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
+import { mark } from "../../base/common/marks.ts";
+import { mustResend } from "../../base/common/staging.ts";
+import type { Clock, Timers } from "../../base/world/ports.ts";
 import {
   type PersistFileRequest,
   type PutOrder,
   type StageFileRequest,
   type StageFileResponseInit,
   WorkerControl,
-} from "../../proto/gen/rockpool_internal.ts";
-import { bidi, type Method, type Outbound, unary } from "../../rpc/service.ts";
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { bidi, type Method, type Outbound, unary } from "../../network/rpc/service.ts";
 import { S3Error } from "../../ufs/s3/s3_errors.ts";
-import type { Clock, Timers } from "../../world/ports.ts";
 import { LeasedPut } from "./leased_put.ts";
 import type { Mounts } from "./mounts.ts";
 import { type Persister, responseOf } from "./persist_file.ts";

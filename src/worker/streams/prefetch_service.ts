@@ -3,11 +3,15 @@
  * @module
  */
 
-import { ignoring, RockpoolError } from "../../common/errors.ts";
-import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { BlockPrefetch, type PrefetchedBlock, Routing } from "../../proto/gen/rockpool_internal.ts";
-import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
-import { orTimeout } from "../../world/waiting.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
+import {
+  BlockPrefetch,
+  type PrefetchedBlock,
+  Routing,
+} from "../../network/proto/gen/rockpool_internal.ts";
+import { type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import { isInUfs } from "./cache_jobs.ts";

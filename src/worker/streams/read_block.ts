@@ -9,17 +9,17 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { CHUNK_TAG } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload, releaseAll } from "../../data_plane/payload.ts";
-import { CHUNK_TAG } from "../../kernels/block_kernel.ts";
-import type { ReadRequest } from "../../proto/gen/block_worker.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
-import { FramedChunk } from "../../rpc/chunks.ts";
-import type { ReadMessage } from "../../rpc/read_messages.ts";
-import type { BidiHandler, CallContext, Outbound } from "../../rpc/service.ts";
+import type { ReadRequest } from "../../network/proto/gen/block_worker.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
+import { FramedChunk } from "../../network/rpc/chunks.ts";
+import type { ReadMessage } from "../../network/rpc/read_messages.ts";
+import type { BidiHandler, CallContext, Outbound } from "../../network/rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import {
   type Metered,

@@ -3,9 +3,9 @@
  * and that it wants no more.
  * @module
  */
-import { READ_WINDOW_BYTES } from "../../common/limits.ts";
-import type { ReadRequest } from "../../proto/gen/block_worker.ts";
-import { Latch } from "../../world/waiting.ts";
+import { READ_WINDOW_BYTES } from "../../base/common/limits.ts";
+import { Latch } from "../../base/world/waiting.ts";
+import type { ReadRequest } from "../../network/proto/gen/block_worker.ts";
 
 export class ReadProgress {
   /**

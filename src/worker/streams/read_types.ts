@@ -2,10 +2,10 @@
  * The types that the sources of a read share.
  * @module
  */
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import type { Timers } from "../../base/world/ports.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { Timers } from "../../world/ports.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";

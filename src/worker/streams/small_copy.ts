@@ -3,8 +3,8 @@
  * @module
  */
 
+import { copyOf } from "../../base/kernels/copy_bytes.ts";
 import { Payload } from "../../data_plane/payload.ts";
-import { copyOf } from "../../kernels/copy_bytes.ts";
 import type { Sink } from "./write_ufs_file.ts";
 
 /** So much of each stream may wait in memory. */

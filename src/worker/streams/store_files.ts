@@ -14,12 +14,12 @@
  * @module
  */
 
-import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../common/ids.ts";
-import { isBlockStored, serialOf, storedRevisionIn } from "../../common/revisions.ts";
-import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
-import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../base/common/ids.ts";
+import { isBlockStored, serialOf, storedRevisionIn } from "../../base/common/revisions.ts";
+import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
+import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
 import {

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { releaseAll } from "../../data_plane/payload.ts";
-import { Routing } from "../../proto/gen/rockpool_internal.ts";
+import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { Pieces, Source, Span } from "../fetch/ordered_read.ts";

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
-import { blockIdOf } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
-import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
+import { blockIdOf } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { withWorker } from "../worker_fixture.ts";
 import { readBlock, writeBlock } from "./block_calls_fixture.ts";
 

@@ -18,16 +18,19 @@
  * @module
  */
 
-import { hasReason, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, sequenceOf } from "../../common/ids.ts";
-import { CHUNK_BYTES } from "../../common/limits.ts";
+import { hasReason, RockpoolError } from "../../base/common/errors.ts";
+import { type BlockId, sequenceOf } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import type { Clock } from "../../base/world/ports.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import { RequestType } from "../../proto/gen/block_worker.ts";
-import type { BidiHandler, CallContext } from "../../rpc/service.ts";
-import type { WriteMessage } from "../../rpc/write_messages.ts";
-import type { Clock } from "../../world/ports.ts";
+import type {
+  WriteRequestCommand,
+  WriteResponseInit,
+} from "../../network/proto/gen/block_worker.ts";
+import { RequestType } from "../../network/proto/gen/block_worker.ts";
+import type { BidiHandler, CallContext } from "../../network/rpc/service.ts";
+import type { WriteMessage } from "../../network/rpc/write_messages.ts";
 import type { Metered } from "../api/usage_meter.ts";
 import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";

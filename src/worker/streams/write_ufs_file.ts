@@ -4,20 +4,23 @@
  * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
-import { cannotEncrypt, SSE_S3, usesKms } from "../../common/encryption.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import { markFullStore } from "../../common/full_store.ts";
-import type { NewHeaders } from "../../common/object_headers.ts";
+import { cannotEncrypt, SSE_S3, usesKms } from "../../base/common/encryption.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
+import { markFullStore } from "../../base/common/full_store.ts";
+import type { NewHeaders } from "../../base/common/object_headers.ts";
 import {
   encodeReceipt,
   parseStagingPath,
   type StagingName,
   type StagingWriter,
   stagingPathIn,
-} from "../../common/staging.ts";
+} from "../../base/common/staging.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import { UserRights } from "../../proto/gen/rockpool_internal.ts";
+import type {
+  WriteRequestCommand,
+  WriteResponseInit,
+} from "../../network/proto/gen/block_worker.ts";
+import { UserRights } from "../../network/proto/gen/rockpool_internal.ts";
 import type { UfsCreateOptions, UfsWriter } from "../../ufs/under_file_system.ts";
 import type { LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";

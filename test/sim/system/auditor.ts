@@ -3,9 +3,9 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { isRockpoolError } from "../../../src/base/common/errors.ts";
+import { orNull } from "../../../src/base/common/or_null.ts";
 import type { FileStatus, FileSystem, LoadMetadata } from "../../../src/client/file_system.ts";
-import { isRockpoolError } from "../../../src/common/errors.ts";
-import { orNull } from "../../../src/common/or_null.ts";
 import {
   ABSENT,
   bytesOf,

@@ -4,10 +4,10 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { ignoring } from "../../../src/base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../src/base/common/file_facts.ts";
 import type { WorkerPort } from "../../../src/client/ports.ts";
-import { ignoring } from "../../../src/common/errors.ts";
-import type { WorkerNetAddress } from "../../../src/common/file_facts.ts";
-import { BlockWorker, RequestType } from "../../../src/proto/gen/block_worker.ts";
+import { BlockWorker, RequestType } from "../../../src/network/proto/gen/block_worker.ts";
 import { machine } from "./machine/machine.ts";
 import type { Setup } from "./scenario.ts";
 

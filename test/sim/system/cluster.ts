@@ -5,9 +5,9 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { WorkerNetAddress } from "../../../src/base/common/file_facts.ts";
 import { connectMasters, connectWorkers } from "../../../src/client/connection/connections.ts";
 import { type ConnectOptions, FileSystem } from "../../../src/client/file_system.ts";
-import type { WorkerNetAddress } from "../../../src/common/file_facts.ts";
 import { SimRandom } from "../random.ts";
 import { fillCaches } from "./cache_pressure.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";

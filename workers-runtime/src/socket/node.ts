@@ -4,13 +4,17 @@
  * The available WebSocket packages for Node read 64 KiB at a time, each piece into new memory, and
  * then join the pieces. That is two thirds of the cost of a verified read. This client needs no
  * package, and supports only the features that masters use, so no compression. The longest frame of
- * `src/edge/frame.ts` limits its memory. Sent messages are short or wait for credit.
+ * `src/front_ends/edge/frame.ts` limits its memory. Sent messages are short or wait for credit.
  * @module
  */
 import { createHash, randomBytes } from "node:crypto";
 import { connect as connectPlain, type Socket as Stream } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { HEADER_BYTES, PAYLOAD_BYTES_MAX, SUBPROTOCOL } from "../../../src/edge/frame.ts";
+import {
+  HEADER_BYTES,
+  PAYLOAD_BYTES_MAX,
+  SUBPROTOCOL,
+} from "../../../src/front_ends/edge/frame.ts";
 
 export const windowBytes = 8 * 1024 * 1024;
 /** The master's default. Its frames are long, so little data passes through the window below. */

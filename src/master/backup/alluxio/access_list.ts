@@ -9,7 +9,7 @@ import type {
   AclActions,
   AclActionsInit,
   NamedAclActions,
-} from "../../../proto/gen/acl.ts";
+} from "../../../network/proto/gen/acl.ts";
 import type { AccessList, ExtendedAcl } from "../../model/acl.ts";
 import type { Inode } from "../../model/inode.ts";
 

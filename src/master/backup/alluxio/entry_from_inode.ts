@@ -2,12 +2,12 @@
  * Converts inodes to files and directories of Alluxio's journal.
  * @module
  */
-import type { TtlAction } from "../../../common/file_facts.ts";
+import type { TtlAction } from "../../../base/common/file_facts.ts";
 import {
   type InodeDirectoryEntryInit,
   type InodeFileEntryInit,
   PTtlAction,
-} from "../../../proto/gen/alluxio_journal.ts";
+} from "../../../network/proto/gen/alluxio_journal.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import type { DirectoryInode, FileInode, Inode } from "../../model/inode.ts";
 import { copiesMin } from "../../model/replication_index.ts";

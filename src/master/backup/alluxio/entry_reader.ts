@@ -6,9 +6,9 @@
  * field is the kind of the entry ({@link ENTRY}).
  * @module
  */
-import { DecodeError } from "../../../common/bytes.ts";
-import { RockpoolError } from "../../../common/errors.ts";
-import { WireReader } from "../../../proto/wire_reader.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { WireReader } from "../../../network/proto/wire_reader.ts";
 import type { BackupSource } from "../backup_file.ts";
 import { gunzip, isOfZlib } from "./gunzip.ts";
 import { MessageReader } from "./message_reader.ts";

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import { createGzip } from "node:zlib";
-import { ByteWriter } from "../../../common/bytes.ts";
+import { ByteWriter } from "../../../base/common/bytes.ts";
 import type { BackupSink } from "../backup_file.ts";
 
 /**

@@ -7,10 +7,13 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
-import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
-import type { KeyValueReader, KeyValueStore } from "../../../kv/kv.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { type InodeId, ROOT_INODE_ID } from "../../../base/common/ids.ts";
+import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
+import type { KeyValueReader, KeyValueStore } from "../../../base/kv/kv.ts";
+import type { World } from "../../../base/world/ports.ts";
+import { Turns } from "../../../base/world/turns.ts";
+import { sleep } from "../../../base/world/waiting.ts";
 import {
   AddMountPointEntry,
   BlockContainerIdGeneratorEntry,
@@ -20,10 +23,7 @@ import {
   InodeDirectoryIdGeneratorEntry,
   InodeFileEntry,
   PathPropertiesEntry,
-} from "../../../proto/gen/alluxio_journal.ts";
-import type { World } from "../../../world/ports.ts";
-import { Turns } from "../../../world/turns.ts";
-import { sleep } from "../../../world/waiting.ts";
+} from "../../../network/proto/gen/alluxio_journal.ts";
 import { withoutEdits } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { DirectoryInode, FileInode, Inode } from "../../model/inode.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isOfDate } from "../../../common/dated_version.ts";
+import { isOfDate } from "../../../base/common/dated_version.ts";
 import { fingerprintFromAlluxio } from "./fingerprint.ts";
 
 const line = (hash: string) =>

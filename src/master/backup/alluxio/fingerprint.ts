@@ -10,7 +10,7 @@
  * does not know: these files get a dated version (common/dated_version.ts).
  * @module
  */
-import { datedVersion, dateOf } from "../../../common/dated_version.ts";
+import { datedVersion, dateOf } from "../../../base/common/dated_version.ts";
 import type { FileInode } from "../../model/inode.ts";
 
 const HASH = /(?:^| )CONTENT_HASH\|(\S+)/;

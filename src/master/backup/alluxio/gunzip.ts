@@ -4,7 +4,7 @@
  */
 import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { codeOf } from "../../../common/errors.ts";
+import { codeOf } from "../../../base/common/errors.ts";
 import type { Pieces } from "./pieces.ts";
 
 const PIECE_BYTES = 256 * 1024;

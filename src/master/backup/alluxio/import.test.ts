@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { isRockpoolError } from "../../../common/errors.ts";
-import { blockIdOf, fileIdOf } from "../../../common/ids.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { blockIdOf, fileIdOf } from "../../../base/common/ids.ts";
 import {
   AddMountPointEntry,
   BlockContainerIdGeneratorEntry,
@@ -14,7 +14,7 @@ import {
   type InodeDirectoryEntryInit,
   InodeFileEntry,
   type InodeFileEntryInit,
-} from "../../../proto/gen/alluxio_journal.ts";
+} from "../../../network/proto/gen/alluxio_journal.ts";
 import { type Inode, inodeRow, mountRow, stateRow } from "../../model/inode.ts";
 import { TABLE } from "../../model/row_keys.ts";
 import { FakeWorld } from "../../namespace/master_fixture.ts";

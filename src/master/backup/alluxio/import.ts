@@ -10,7 +10,7 @@
  * comes from Rockpool's.
  * @module
  */
-import { DecodeError } from "../../../common/bytes.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
 import {
   type BlockId,
   containerIdOf,
@@ -18,16 +18,18 @@ import {
   type InodeId,
   ROOT_INODE_ID,
   ROOT_MOUNT_ID,
-} from "../../../common/ids.ts";
+} from "../../../base/common/ids.ts";
 import {
   CONFIGURED_PATH_BYTES_MAX,
   NAME_BYTES_MAX,
   PATH_BYTES_MAX,
   PATH_DEPTH_MAX,
   XATTR_BYTES_MAX,
-} from "../../../common/limits.ts";
-import { byteLengthOf } from "../../../common/path.ts";
-import type { KeyValue } from "../../../kv/kv.ts";
+} from "../../../base/common/limits.ts";
+import { byteLengthOf } from "../../../base/common/path.ts";
+import type { KeyValue } from "../../../base/kv/kv.ts";
+import type { World } from "../../../base/world/ports.ts";
+import { Turns } from "../../../base/world/turns.ts";
 import {
   AddMountPointEntry,
   BlockContainerIdGeneratorEntry,
@@ -36,9 +38,7 @@ import {
   InodeDirectoryEntry,
   InodeFileEntry,
   PathPropertiesEntry,
-} from "../../../proto/gen/alluxio_journal.ts";
-import type { World } from "../../../world/ports.ts";
-import { Turns } from "../../../world/turns.ts";
+} from "../../../network/proto/gen/alluxio_journal.ts";
 import {
   type Inode,
   inodeRow,

@@ -2,7 +2,7 @@
  * Converts files and directories of Alluxio's journal to inodes.
  * @module
  */
-import type { PersistenceState, TtlAction } from "../../../common/file_facts.ts";
+import type { PersistenceState, TtlAction } from "../../../base/common/file_facts.ts";
 import {
   type BlockId,
   containerIdOf,
@@ -10,9 +10,12 @@ import {
   type InodeId,
   ROOT_INODE_ID,
   sequenceOf,
-} from "../../../common/ids.ts";
-import type { InodeDirectoryEntry, InodeFileEntry } from "../../../proto/gen/alluxio_journal.ts";
-import { PTtlAction } from "../../../proto/gen/alluxio_journal.ts";
+} from "../../../base/common/ids.ts";
+import type {
+  InodeDirectoryEntry,
+  InodeFileEntry,
+} from "../../../network/proto/gen/alluxio_journal.ts";
+import { PTtlAction } from "../../../network/proto/gen/alluxio_journal.ts";
 import { type DirectoryInode, type FileInode, NO_PARENT } from "../../model/inode.ts";
 import { NO_VERSIONS } from "../../model/store_version.ts";
 import { accessListFrom } from "./access_list.ts";

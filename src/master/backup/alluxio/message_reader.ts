@@ -3,7 +3,7 @@
  * them.
  * @module
  */
-import { DecodeError } from "../../../common/bytes.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
 import type { Pieces } from "./pieces.ts";
 
 /** The longest entries are files of a million blocks. */

@@ -3,7 +3,7 @@
  * do.
  * @module
  */
-import { DecodeError } from "../../../common/bytes.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
 import type { BackupSource } from "../backup_file.ts";
 
 const READ_BYTES = 256 * 1024;

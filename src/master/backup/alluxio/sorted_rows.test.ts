@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { isRockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import { SortedRows } from "./sorted_rows.ts";
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });

@@ -11,8 +11,8 @@
  */
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { RockpoolError } from "../../../common/errors.ts";
-import type { KeyValue } from "../../../kv/kv.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { KeyValue } from "../../../base/kv/kv.ts";
 import { Heap } from "./heap.ts";
 
 const FRONT_BYTES = 6;

@@ -3,7 +3,7 @@
  * on the side. Pure; see commands/context.ts.
  * @module
  */
-import { instantOf, SETGID, SETUID, SPECIAL_BITS } from "../../../common/posix.ts";
+import { instantOf, SETGID, SETUID, SPECIAL_BITS } from "../../../base/common/posix.ts";
 import { withMode } from "../../model/acl.ts";
 import type { Principal } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";

@@ -4,7 +4,7 @@
  * and the later change of each wins. Pure.
  * @module
  */
-import { ATTRIBUTE_NAMES, type AttributeName, NEVER_SET } from "../../../common/posix.ts";
+import { ATTRIBUTE_NAMES, type AttributeName, NEVER_SET } from "../../../base/common/posix.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { withExtras } from "../../model/posix/attributes.ts";

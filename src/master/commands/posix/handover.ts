@@ -6,8 +6,8 @@
  * formats commit, the store therefore sees a rename.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { Path } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { Path } from "../../../base/common/path.ts";
 import { type Command, type CommandOf, innerOf } from "../../model/command.ts";
 import { type FileInode, isStored, versionsInStore } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";

@@ -3,9 +3,9 @@
  * commands/context.ts.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import { fileIdOf, type InodeId } from "../../../common/ids.ts";
-import { nameOf } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { fileIdOf, type InodeId } from "../../../base/common/ids.ts";
+import { nameOf } from "../../../base/common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { type FileInode, type Inode, isStored, versionsInStore } from "../../model/inode.ts";
 import { lastOf } from "../../model/inode_tree.ts";

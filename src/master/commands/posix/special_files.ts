@@ -3,9 +3,9 @@
  * @module
  */
 
-import { invariant } from "../../../common/invariant.ts";
-import type { Path } from "../../../common/path.ts";
-import { LINK_TARGET_BYTES_MAX } from "../../../common/posix.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { LINK_TARGET_BYTES_MAX } from "../../../base/common/posix.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Walk } from "../../model/inode_tree.ts";
 import { notPermitted } from "../../model/permissions.ts";

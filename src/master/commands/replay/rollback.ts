@@ -4,8 +4,8 @@
  * @module
  */
 
-import { isFileId } from "../../../common/ids.ts";
-import { nameOf, parentOf } from "../../../common/path.ts";
+import { isFileId } from "../../../base/common/ids.ts";
+import { nameOf, parentOf } from "../../../base/common/path.ts";
 import type { IntentOutcome } from "../../model/command.ts";
 import { type FileInode, isSetAside } from "../../model/inode.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";

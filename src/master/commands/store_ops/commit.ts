@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { Command, CommandOf, IntentOutcome } from "../../model/command.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { lastOf } from "../../model/inode_tree.ts";

@@ -6,10 +6,10 @@
  * id. The conflict is open until that record is dropped, or the file is renamed or deleted.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { NAME_BYTES_MAX } from "../../../common/limits.ts";
-import { childOf, nameOf, type Path, parentOf } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { NAME_BYTES_MAX } from "../../../base/common/limits.ts";
+import { childOf, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { withEdits } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";

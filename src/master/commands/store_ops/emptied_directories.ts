@@ -5,8 +5,8 @@
  * `isInUse` says that the last stored child to leave a directory did so through the cluster.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import { parentOf } from "../../../common/path.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { parentOf } from "../../../base/common/path.ts";
 import { innerOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";

@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
-import { isFileId } from "../../../common/ids.ts";
-import { unreachable } from "../../../common/invariant.ts";
-import type { Path } from "../../../common/path.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { isFileId } from "../../../base/common/ids.ts";
+import { unreachable } from "../../../base/common/invariant.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { Command } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { openFileOf } from "../../model/lease.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Path } from "../../../common/path.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { dependsOnStore } from "../../model/edits/revisions.ts";
 import { type DirectoryInode, type Inode, isStored, versionsInStore } from "../../model/inode.ts";

@@ -8,7 +8,7 @@
  * Readers see the old state until the commit, so no visible change is ever rolled back.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { Command, JournalEntry } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { reserves } from "../../model/rules.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { ROOT_PATH } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { ROOT_PATH } from "../../../base/common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { planEdit } from "../../model/edits/next_layout.ts";
 import { asLastPatch, atLayout, withEdits } from "../../model/edits/revisions.ts";

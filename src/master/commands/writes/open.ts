@@ -4,11 +4,11 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { nameOf, type Path } from "../../../common/path.ts";
-import { stagingPathIn } from "../../../common/staging.ts";
-import { notTheWrittenFile } from "../../../common/written_file_error.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { nameOf, type Path } from "../../../base/common/path.ts";
+import { stagingPathIn } from "../../../base/common/staging.ts";
+import { notTheWrittenFile } from "../../../base/common/written_file_error.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { type FileInode, type Inode, NO_PARENT, versionsInStore } from "../../model/inode.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";

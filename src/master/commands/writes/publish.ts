@@ -4,10 +4,10 @@
  * @module
  */
 
-import { crossMount } from "../../../common/cross_mount_error.ts";
-import { fileIdOfBlock } from "../../../common/ids.ts";
-import { isWithin, nameOf, type Path } from "../../../common/path.ts";
-import { blocksForgotten, notStaged } from "../../../common/written_file_error.ts";
+import { crossMount } from "../../../base/common/cross_mount_error.ts";
+import { fileIdOfBlock } from "../../../base/common/ids.ts";
+import { isWithin, nameOf, type Path } from "../../../base/common/path.ts";
+import { blocksForgotten, notStaged } from "../../../base/common/written_file_error.ts";
 import { withMode } from "../../model/acl.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { xattrForNewContent } from "../../model/edits/content_attributes.ts";

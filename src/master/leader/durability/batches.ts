@@ -3,7 +3,7 @@
  * follows. A step that runs alone never waits.
  * @module
  */
-import type { Timer, Timers } from "../../../world/ports.ts";
+import type { Timer, Timers } from "../../../base/world/ports.ts";
 
 const BATCH_SIZE = 32;
 const LINGER_MS = 50;

@@ -8,9 +8,9 @@
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
 import type { Call } from "../../model/api.ts";
 import type { FileInode } from "../../model/inode.ts";
 import type { LeaderParts } from "../leader_parts.ts";

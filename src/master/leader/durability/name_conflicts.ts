@@ -4,9 +4,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { permits } from "../../../ufs/version.ts";
 import { type Conflict, conflictPathOf } from "../../commands/store_ops/conflicts.ts";

@@ -7,9 +7,9 @@
  * still reach the store. This is soft state, which barriers ignore.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { Command } from "../../model/command.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 

@@ -3,14 +3,14 @@
  *
  * A store may have only the object's bytes, which are useless without a client-side encryption
  * key or a content encoding. Like an unpersisted file, such an inode cannot be reloaded.
- * src/s3/attributes.ts has the format.
+ * src/front_ends/s3/attributes.ts has the format.
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { INCIDENTAL_METADATA } from "../../../common/object_headers.ts";
-import type { Path } from "../../../common/path.ts";
-import { STICKY } from "../../../common/posix.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { INCIDENTAL_METADATA } from "../../../base/common/object_headers.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { STICKY } from "../../../base/common/posix.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView } from "../../model/inode_tree.ts";
 import { subtree } from "../../model/listing.ts";

@@ -2,10 +2,10 @@
  * Finds files that are on their way to the under store, so that nobody drops their only copies.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
-import type { Path } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { shownPersistenceOf } from "../../model/edits/revisions.ts";
 import { type FileInode, type Inode, NO_PARENT } from "../../model/inode.ts";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
 import type { BlockMaster } from "../../model/api.ts";
 import { lastOf } from "../../model/inode_tree.ts";
 import {

@@ -7,12 +7,12 @@
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
-import { forEachLimited } from "../../../world/concurrency.ts";
-import { withTimeLimit } from "../../../world/waiting.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { forEachLimited } from "../../../base/world/concurrency.ts";
+import { withTimeLimit } from "../../../base/world/waiting.ts";
 import { conflictNameOf, openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
 import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";

@@ -7,11 +7,11 @@
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { ignoring, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
-import { isBlockStored } from "../../../common/revisions.ts";
-import { mustResend } from "../../../common/staging.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type InodeId, ROOT_INODE_ID } from "../../../base/common/ids.ts";
+import { isBlockStored } from "../../../base/common/revisions.ts";
+import { mustResend } from "../../../base/common/staging.ts";
 import { soleVersionOf } from "../../../ufs/version.ts";
 import { type Command, innerOf } from "../../model/command.ts";
 import { editsOf, sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";

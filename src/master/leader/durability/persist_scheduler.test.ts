@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
+import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
 import {
   type BlockId,
   blockIdOf,
   fileIdOf,
   type InodeId,
   type WorkerId,
-} from "../../../common/ids.ts";
-import { FakeTime } from "../../../world/time_fixture.ts";
+} from "../../../base/common/ids.ts";
+import { FakeTime } from "../../../base/world/time_fixture.ts";
 import type { BlockLocation, WorkerInfo } from "../../model/api.ts";
 import {
   type PersistEvent,

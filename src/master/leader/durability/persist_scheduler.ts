@@ -16,13 +16,13 @@
  * @module
  */
 
-import { backoffMs } from "../../../common/backoff.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { InodeId, WorkerId } from "../../../common/ids.ts";
-import { InvariantError, invariant } from "../../../common/invariant.ts";
-import { mark } from "../../../common/marks.ts";
-import type { Timer, World } from "../../../world/ports.ts";
+import { backoffMs } from "../../../base/common/backoff.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
+import type { InodeId, WorkerId } from "../../../base/common/ids.ts";
+import { InvariantError, invariant } from "../../../base/common/invariant.ts";
+import { mark } from "../../../base/common/marks.ts";
+import type { Timer, World } from "../../../base/world/ports.ts";
 import type { BlockMaster } from "../../model/api.ts";
 import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";

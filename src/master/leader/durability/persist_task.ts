@@ -3,10 +3,10 @@
  * @module
  */
 
-import { isRockpoolError, statusName } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { BlockId, InodeId } from "../../../common/ids.ts";
-import type { NewHeaders } from "../../../common/object_headers.ts";
+import { isRockpoolError, statusName } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
+import type { BlockId, InodeId } from "../../../base/common/ids.ts";
+import type { NewHeaders } from "../../../base/common/object_headers.ts";
 import { S3Error } from "../../../ufs/s3/s3_errors.ts";
 import type { HeldObject, Publishable } from "../../../ufs/under_file_system.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";

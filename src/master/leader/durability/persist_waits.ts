@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
-import { clusterMs } from "../../../world/cluster_time.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { clusterMs } from "../../../base/world/cluster_time.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import { isSetAside } from "../../model/inode.ts";
 import { steadyMsOf } from "../../model/journal_time.ts";

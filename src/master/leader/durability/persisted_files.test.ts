@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, linkSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError, type StatusName } from "../../../common/errors.ts";
+import { RockpoolError, type StatusName } from "../../../base/common/errors.ts";
 import { at, until } from "../../namespace/master_fixture.ts";
 import {
   createMaster,

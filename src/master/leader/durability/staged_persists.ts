@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { Publishable } from "../../../ufs/under_file_system.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";

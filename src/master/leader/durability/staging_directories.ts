@@ -7,9 +7,9 @@
  * has none, and persists what it inherits.
  * @module
  */
-import { ignoring } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
+import { ignoring } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
 import { type Command, innerOf } from "../../model/command.ts";
 import type { Changes } from "../../model/inode_editor.ts";
 import { lastOf, targetOf } from "../../model/inode_tree.ts";

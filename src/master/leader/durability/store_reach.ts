@@ -3,10 +3,10 @@
  * (workers/health/worker_health.ts). Neither a slow link nor an outage of the store ends an upload.
  * @module
  */
-import type { WorkerId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import { mustResend } from "../../../common/staging.ts";
-import type { Timers } from "../../../world/ports.ts";
+import type { WorkerId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { mustResend } from "../../../base/common/staging.ts";
+import type { Timers } from "../../../base/world/ports.ts";
 import type { PersistTask } from "./persist_task.ts";
 
 const CHECK_EVERY_MS = 5000;

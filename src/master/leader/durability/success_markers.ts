@@ -6,12 +6,12 @@
  * @module
  */
 
-import { backoffMs } from "../../../common/backoff.ts";
-import { hasReason, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
-import { sleep } from "../../../world/waiting.ts";
+import { backoffMs } from "../../../base/common/backoff.ts";
+import { hasReason, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { isWithin, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
+import { sleep } from "../../../base/world/waiting.ts";
 import { openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";

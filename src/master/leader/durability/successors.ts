@@ -13,9 +13,9 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
-import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
+import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { earliestAfterCreation } from "../../model/journal_time.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { at, STATUS, until } from "../../namespace/master_fixture.ts";
 import { GIVEN_UP } from "../store_ops/store_attempt.ts";
 import { createMaster, list, rejects, root, writeAsync } from "../ufs_fixture.ts";

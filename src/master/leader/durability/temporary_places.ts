@@ -9,10 +9,10 @@
  * Known on the leader only. The next one learns it from the same refusals.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { isRockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { nameOf, type Path } from "../../../common/path.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { nameOf, type Path } from "../../../base/common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { trimUfsUri, ufsParentOf } from "../../model/mount_table.ts";

@@ -3,10 +3,10 @@
  * edits would be just as safe, but abort each other.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import { EDIT_LEASE_MS } from "../../../common/revisions.ts";
-import type { Timer, Timers } from "../../../world/ports.ts";
-import { Latch } from "../../../world/waiting.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { EDIT_LEASE_MS } from "../../../base/common/revisions.ts";
+import type { Timer, Timers } from "../../../base/world/ports.ts";
+import { Latch } from "../../../base/world/waiting.ts";
 import type { EditRef } from "../../commands/edit.ts";
 
 type Lease = { timer: Timer; readonly ended: Latch };

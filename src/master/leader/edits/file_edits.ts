@@ -3,10 +3,10 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { isBlockStored, serialOf } from "../../../common/revisions.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { isBlockStored, serialOf } from "../../../base/common/revisions.ts";
 import {
   checkEditable,
   checkPendingEdit,

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { ignoring } from "../../../common/errors.ts";
-import { locationsOverlap } from "../../../common/store_location.ts";
+import { ignoring } from "../../../base/common/errors.ts";
+import { locationsOverlap } from "../../../base/common/store_location.ts";
+import type { Timers } from "../../../base/world/ports.ts";
+import { orTimeout } from "../../../base/world/waiting.ts";
 import type { Disks } from "../../../ufs/under_file_system.ts";
-import type { Timers } from "../../../world/ports.ts";
-import { orTimeout } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";
 
 /** A store that is silent for so long is left out, so that it does not hold up other mounts. */

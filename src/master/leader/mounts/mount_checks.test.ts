@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
-import type { BlockId } from "../../../common/ids.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
 import { describeCommand } from "../../commands/describe_command.ts";
 import { decodeEntry } from "../../model/command.ts";
 import {

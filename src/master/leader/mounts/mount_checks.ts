@@ -8,12 +8,12 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type Path, parentOf } from "../../../common/path.ts";
-import { canonicalLocation } from "../../../common/store_location.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type Path, parentOf } from "../../../base/common/path.ts";
+import { canonicalLocation } from "../../../base/common/store_location.ts";
+import { orTimeout, sleep } from "../../../base/world/waiting.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
-import { orTimeout, sleep } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";
 import { checkUpdateMount, pendingIn } from "../../commands/mount.ts";
 import type { Call, MountOptions, RemoveOptions } from "../../model/api.ts";

@@ -3,7 +3,7 @@
  * the current mount table each time, so that changes apply at once.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import type { MountedUfs, UfsRegistry } from "../../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import { type MountTable, propertiesOf } from "../../model/mount_table.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BlockId } from "../../../common/ids.ts";
-import { isQuotaExceeded } from "../../../common/quota_error.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
+import { isQuotaExceeded } from "../../../base/common/quota_error.ts";
 import type { CreateFileOptions } from "../../model/api.ts";
 import {
   ALICE,

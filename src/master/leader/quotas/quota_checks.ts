@@ -6,9 +6,9 @@
  * @module
  */
 
-import { quotaExceeded } from "../../../common/quota_error.ts";
-import { formatSize } from "../../../common/units.ts";
-import type { JournalSystem } from "../../../journal/api/journal_system.ts";
+import { quotaExceeded } from "../../../base/common/quota_error.ts";
+import { formatSize } from "../../../base/common/units.ts";
+import type { JournalSystem } from "../../../consensus/journal/api/journal_system.ts";
 import type { ApplyResult } from "../../commands/apply.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Principal } from "../../model/api.ts";

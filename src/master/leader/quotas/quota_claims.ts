@@ -3,8 +3,8 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
-import type { Path } from "../../../common/path.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import type { Path } from "../../../base/common/path.ts";
 import { checkCompleteFile } from "../../commands/create.ts";
 import { checkFinishFile } from "../../commands/finish.ts";
 import { checkPublishFile } from "../../commands/writes/publish.ts";

@@ -3,8 +3,8 @@
  * @module
  */
 
-import type { Path } from "../../../common/path.ts";
-import { SingleFlight } from "../../../world/concurrency.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { SingleFlight } from "../../../base/world/concurrency.ts";
 import type { Call, Principal } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";

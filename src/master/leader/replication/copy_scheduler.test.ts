@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deferred } from "../../../world/waiting.ts";
+import { deferred } from "../../../base/world/waiting.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
 

@@ -6,8 +6,8 @@
  * have slots of their own, since a store may hang.
  * @module
  */
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { BlockId } from "../../../common/ids.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 
 /**

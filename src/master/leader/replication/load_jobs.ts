@@ -10,16 +10,16 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { WorkerId } from "../../../common/ids.ts";
-import { InvariantError } from "../../../common/invariant.ts";
-import type { Path } from "../../../common/path.ts";
-import { namesOmissions } from "../../../common/skipped_entries.ts";
-import { formatSize } from "../../../common/units.ts";
-import { preferHealthy } from "../../../common/worker_faults.ts";
-import type { KeyValueReader } from "../../../kv/kv.ts";
-import type { World } from "../../../world/ports.ts";
-import { deferred, Pauses } from "../../../world/waiting.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { WorkerId } from "../../../base/common/ids.ts";
+import { InvariantError } from "../../../base/common/invariant.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { namesOmissions } from "../../../base/common/skipped_entries.ts";
+import { formatSize } from "../../../base/common/units.ts";
+import { preferHealthy } from "../../../base/common/worker_faults.ts";
+import type { KeyValueReader } from "../../../base/kv/kv.ts";
+import type { World } from "../../../base/world/ports.ts";
+import { deferred, Pauses } from "../../../base/world/waiting.ts";
 import { loadJobs } from "../../commands/load_job.ts";
 import type { BlockMaster, Call, FileInfo, FileSystemMaster, WorkerInfo } from "../../model/api.ts";
 import {

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { comparePlaces } from "../../../common/copy_order.ts";
-import { RockpoolError } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
+import { comparePlaces } from "../../../base/common/copy_order.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
 import {
   type BlockId,
   blockIdOf,
   fileIdOf,
   type InodeId,
   type WorkerId,
-} from "../../../common/ids.ts";
-import { FakeTime } from "../../../world/time_fixture.ts";
+} from "../../../base/common/ids.ts";
+import { FakeTime } from "../../../base/world/time_fixture.ts";
 import type { BlockLocation, WorkerInfo } from "../../model/api.ts";
 import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
 import {

@@ -17,14 +17,14 @@
  * @module
  */
 
-import { backoffMs } from "../../../common/backoff.ts";
-import { comparePlaces } from "../../../common/copy_order.ts";
-import { messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { BlockId, InodeId, WorkerId } from "../../../common/ids.ts";
-import { InvariantError, invariant } from "../../../common/invariant.ts";
-import { preferHealthy } from "../../../common/worker_faults.ts";
-import type { Timer, World } from "../../../world/ports.ts";
+import { backoffMs } from "../../../base/common/backoff.ts";
+import { comparePlaces } from "../../../base/common/copy_order.ts";
+import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
+import type { BlockId, InodeId, WorkerId } from "../../../base/common/ids.ts";
+import { InvariantError, invariant } from "../../../base/common/invariant.ts";
+import { preferHealthy } from "../../../base/common/worker_faults.ts";
+import type { Timer, World } from "../../../base/world/ports.ts";
 import type { BlockLocation, BlockMaster, WorkerInfo } from "../../model/api.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";

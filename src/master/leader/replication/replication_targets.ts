@@ -2,7 +2,7 @@
  * Computes the wanted numbers of copies from the inodes, for the {@link ReplicationKeeper}.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";

@@ -10,13 +10,13 @@
  * One watch covers the leased pages of a directory; see common/recalled_paths.ts for its recalls.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { NAME_BYTES_MAX } from "../../../common/limits.ts";
-import { mark } from "../../../common/marks.ts";
-import { childOf, isWithin, type Path, ROOT_PATH } from "../../../common/path.ts";
-import { LISTING, pagesOf, subjectOf } from "../../../common/recalled_paths.ts";
-import type { World } from "../../../world/ports.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { NAME_BYTES_MAX } from "../../../base/common/limits.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { childOf, isWithin, type Path, ROOT_PATH } from "../../../base/common/path.ts";
+import { LISTING, pagesOf, subjectOf } from "../../../base/common/recalled_paths.ts";
+import type { World } from "../../../base/world/ports.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
 import type { Changes } from "../../model/inode_editor.ts";
 import { Waiters } from "./waiters.ts";

@@ -5,7 +5,7 @@
  * is kept until such reports can have come. Soft state of one term.
  * @module
  */
-import type { BlockId } from "../../../common/ids.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
 
 /** Sweeps for which every removed block is kept; more than the time between two reports. */
 const GRACE_SWEEPS = 4;

@@ -8,10 +8,10 @@
  */
 
 import { createHmac, randomBytes } from "node:crypto";
-import { type BlockId, containerIdOf, type InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { mark } from "../../../common/marks.ts";
-import { type GrantedBlock, type GrantKey, signGrant } from "../../../world/read_grant.ts";
+import { type BlockId, containerIdOf, type InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { type GrantedBlock, type GrantKey, signGrant } from "../../../base/world/read_grant.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { Changes } from "../../model/inode_editor.ts";

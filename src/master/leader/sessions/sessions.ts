@@ -5,13 +5,13 @@
  * which the first heartbeats rebuild on a new leader.
  * @module
  */
-import { ignoring, RockpoolError } from "../../../common/errors.ts";
-import { conflictOf, type FileLock } from "../../../common/file_lock.ts";
-import type { BlockId, InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
-import type { Timer } from "../../../world/ports.ts";
-import type { GrantKey } from "../../../world/read_grant.ts";
+import { ignoring, RockpoolError } from "../../../base/common/errors.ts";
+import { conflictOf, type FileLock } from "../../../base/common/file_lock.ts";
+import type { BlockId, InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
+import type { Timer } from "../../../base/world/ports.ts";
+import type { GrantKey } from "../../../base/world/read_grant.ts";
 import { checkMayLock, checkNodes, sessionEnded } from "../../commands/session.ts";
 import type { Call, Principal } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";

@@ -2,7 +2,7 @@
  * Calls that wait for an event, each for a limited time.
  * @module
  */
-import type { Timers } from "../../../world/ports.ts";
+import type { Timers } from "../../../base/world/ports.ts";
 
 export class Waiters<K> {
   readonly #timers: Timers;

@@ -3,7 +3,7 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import type { InodeId } from "../../../common/ids.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import { sourceOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

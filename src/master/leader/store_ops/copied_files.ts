@@ -3,7 +3,7 @@
  * that the namespace knows their exact versions afterwards.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { UfsCopy } from "../../../ufs/under_file_system.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

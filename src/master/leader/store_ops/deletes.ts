@@ -4,9 +4,9 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";

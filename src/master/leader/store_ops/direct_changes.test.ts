@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { PUT_LEASE_MS, type StagedObject } from "../../../common/staging.ts";
+import { PUT_LEASE_MS, type StagedObject } from "../../../base/common/staging.ts";
 import { S3Bucket } from "../../../ufs/s3/s3_client.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { expectedEtagOf } from "../../../ufs/s3/s3_staging.ts";

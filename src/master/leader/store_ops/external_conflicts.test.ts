@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { movesStoredFile } from "../../commands/posix/handover.ts";
 import { type Command, type CommandOf, innerOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

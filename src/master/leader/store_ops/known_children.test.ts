@@ -1,7 +1,7 @@
 /** Listings of directories that have been listed before, while their under store is away. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { at, CREATE_FILE, until } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, ended, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
 

@@ -3,7 +3,7 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { KnownDirectory } from "../../../ufs/under_file_system.ts";
 import { type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

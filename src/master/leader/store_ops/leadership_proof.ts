@@ -8,8 +8,8 @@
  * remains is a suspension between the last proof and the call to the store.
  * @module
  */
-import { SingleFlight } from "../../../world/concurrency.ts";
-import type { Clock } from "../../../world/ports.ts";
+import { SingleFlight } from "../../../base/world/concurrency.ts";
+import type { Clock } from "../../../base/world/ports.ts";
 import { failAsLeader } from "../leader_error.ts";
 
 /** Far less than other masters wait for a silent leader before they elect another one. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { at, type FakeWorld, until } from "../../namespace/master_fixture.ts";
 import { createMaster, list, rejects, root, type WatchedUfs } from "../ufs_fixture.ts";
 import { INTENT_WAIT_MS } from "./ufs_intents.ts";

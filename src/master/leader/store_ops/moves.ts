@@ -3,10 +3,10 @@
  * @module
  */
 
-import { dateOf } from "../../../common/dated_version.ts";
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type InodeId, isFileId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
+import { dateOf } from "../../../base/common/dated_version.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type InodeId, isFileId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { nameTaken } from "../../../ufs/under_file_system.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
-import { encodeReceipt } from "../../../common/staging.ts";
+import { encodeReceipt } from "../../../base/common/staging.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { at, CREATE_FILE, createMasterFixture } from "../../namespace/master_fixture.ts";

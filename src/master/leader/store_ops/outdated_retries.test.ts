@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { at, CREATE_FILE } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
 

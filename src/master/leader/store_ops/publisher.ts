@@ -8,9 +8,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { mustResend, parseStagingPath } from "../../../common/staging.ts";
-import { notStaged } from "../../../common/written_file_error.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { mustResend, parseStagingPath } from "../../../base/common/staging.ts";
+import { notStaged } from "../../../base/common/written_file_error.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import {

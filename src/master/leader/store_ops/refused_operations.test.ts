@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { Call } from "../../model/api.ts";
 import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
 import { createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";

@@ -9,8 +9,8 @@
  * Refusals are not journaled: a try that was sent to a former leader is refused for that reason.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { isRockpoolError, RockpoolError, type StatusName } from "../../../common/errors.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../../../base/common/errors.ts";
 import type { Call } from "../../model/api.ts";
 import { type Command, innerOf } from "../../model/command.ts";
 

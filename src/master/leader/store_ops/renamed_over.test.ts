@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { FakeHdfs } from "../../../ufs/hdfs/hdfs_fixture.ts";
 import { HdfsUnderFileSystem } from "../../../ufs/hdfs/hdfs_ufs.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";

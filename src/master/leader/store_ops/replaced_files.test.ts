@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
-import { MemoryKeyValueStore } from "../../../kv/memory_kv.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { MemoryKeyValueStore } from "../../../base/kv/memory_kv.ts";
 import { checkRows } from "../../commands/state_fixture.ts";
 import type { CompleteFileOptions } from "../../model/api.ts";
 import {

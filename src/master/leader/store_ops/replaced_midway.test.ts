@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { checkRows } from "../../commands/state_fixture.ts";
 import { type Command, encodeEntry } from "../../model/command.ts";
 import { at, CREATE_FILE, ROOT_USER, until } from "../../namespace/master_fixture.ts";

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import { checkRows } from "../../commands/state_fixture.ts";
 import type { Call, FileSystemMaster } from "../../model/api.ts";
 import { at, until } from "../../namespace/master_fixture.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { hasReason } from "../../../common/errors.ts";
-import { isWithin } from "../../../common/path.ts";
-import { Latch } from "../../../world/waiting.ts";
+import { hasReason } from "../../../base/common/errors.ts";
+import { isWithin } from "../../../base/common/path.ts";
+import { Latch } from "../../../base/world/waiting.ts";
 import { blockerOf, type Footprint } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {

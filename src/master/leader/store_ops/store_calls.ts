@@ -4,8 +4,8 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { unreachable } from "../../../common/invariant.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { unreachable } from "../../../base/common/invariant.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import { openConflicts } from "../../commands/store_ops/conflicts.ts";
 import { isStillWanted } from "../../commands/store_ops/refusals.ts";
 import { type IntentRow, isMove } from "../../model/intent.ts";

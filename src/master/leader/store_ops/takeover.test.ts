@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type BlockId, sequenceOf } from "../../../common/ids.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type BlockId, sequenceOf } from "../../../base/common/ids.ts";
 import { ttlEnds } from "../../model/ttl_index.ts";
 import {
   at,

@@ -11,15 +11,15 @@
  * @module
  */
 
-import { backoffMs } from "../../../common/backoff.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { PUT_LEASE_MS } from "../../../common/staging.ts";
+import { backoffMs } from "../../../base/common/backoff.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { PUT_LEASE_MS } from "../../../base/common/staging.ts";
+import { skewMsOf } from "../../../base/world/cluster_time.ts";
+import type { Timer } from "../../../base/world/ports.ts";
+import { deferred, orTimeout } from "../../../base/world/waiting.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
-import { skewMsOf } from "../../../world/cluster_time.ts";
-import type { Timer } from "../../../world/ports.ts";
-import { deferred, orTimeout } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../../model/intent.ts";

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { ignoring, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
+import { ignoring, RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { forEachLimited } from "../../../base/world/concurrency.ts";
+import { orTimeout, sleep } from "../../../base/world/waiting.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
-import { forEachLimited } from "../../../world/concurrency.ts";
-import { orTimeout, sleep } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";

@@ -7,11 +7,11 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
-import { mark } from "../../../common/marks.ts";
-import { childOf, type Path } from "../../../common/path.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { childOf, type Path } from "../../../base/common/path.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { ifUnchanged } from "../../commands/if_unchanged.ts";

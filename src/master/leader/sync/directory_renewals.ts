@@ -4,16 +4,16 @@
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import type { Path } from "../../../common/path.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import type { Path } from "../../../base/common/path.ts";
 import {
   AWAITED_CHILDREN_MAX,
   KEYS_PER_LOOKUP,
   RenewalPolicy,
-} from "../../../common/renewal_policy.ts";
+} from "../../../base/common/renewal_policy.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { StoreDirectory } from "./store_directory.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { LIST_BATCH } from "../../../common/limits.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { at, LIST, NO_CHANGE, until } from "../../namespace/master_fixture.ts";
 import { createMaster, REMOVE, root } from "../ufs_fixture.ts";
 

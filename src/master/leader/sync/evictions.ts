@@ -3,8 +3,8 @@
  * stays in its store, so the listing loads it again before it gets there.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import { childOf, isWithin, type Path } from "../../../common/path.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { childOf, isWithin, type Path } from "../../../base/common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import type { Frame } from "../../model/listing.ts";

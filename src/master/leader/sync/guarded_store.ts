@@ -3,8 +3,8 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { orNull } from "../../../common/or_null.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { orNull } from "../../../base/common/or_null.ts";
 import type {
   Objects,
   PageValidator,

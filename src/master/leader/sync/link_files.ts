@@ -4,10 +4,10 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
-import { childOf, type Path } from "../../../common/path.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { childOf, type Path } from "../../../base/common/path.ts";
+import { Semaphore } from "../../../base/world/concurrency.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
-import { Semaphore } from "../../../world/concurrency.ts";
 import { decodeLinkFile, LINK_FILE_BYTES } from "../../model/posix/link_file.ts";
 import type { Finding } from "./difference.ts";
 import type { StoreDirectory } from "./store_directory.ts";

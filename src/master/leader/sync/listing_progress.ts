@@ -4,8 +4,8 @@
  * A load never waits for its readers, and keeps no entries for them: they read the namespace.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import { Latch } from "../../../world/waiting.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { Latch } from "../../../base/world/waiting.ts";
 
 /**
  * The beginning of a name that compares with all names alike by UTF-16, as strings do, and by

@@ -6,8 +6,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError } from "../../../common/errors.ts";
-import { SeededRandom } from "../../../raft/testing.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { SeededRandom } from "../../../consensus/raft/testing.ts";
 import type { Call } from "../../model/api.ts";
 import {
   at,

@@ -1,7 +1,7 @@
 /** Renames in stores of objects, which copy and may give copies other etags. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { decodeEntry } from "../../model/command.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import type { InodeId } from "../../../common/ids.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { FoundFile } from "../../../ufs/version.ts";
 import { type Inode, versionsInStore } from "../../model/inode.ts";
 import type { Finding } from "./difference.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { invariant } from "../../../common/invariant.ts";
-import { childOf } from "../../../common/path.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { childOf } from "../../../base/common/path.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import type { StoreChange } from "../../model/inode_editor.ts";
 import { isUfsWithin, trimUfsUri, ufsParentOf } from "../../model/mount_table.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { TakePiece } from "../../../ufs/under_file_system.ts";
 import type { Call } from "../../model/api.ts";
 import {

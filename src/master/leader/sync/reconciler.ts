@@ -9,12 +9,12 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
-import { childOf } from "../../../common/path.ts";
-import { yieldToEvents } from "../../../world/waiting.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { LIST_BATCH } from "../../../base/common/limits.ts";
+import { childOf } from "../../../base/common/path.ts";
+import { yieldToEvents } from "../../../base/world/waiting.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";

@@ -3,11 +3,11 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
+import { clusterMs } from "../../../base/world/cluster_time.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
-import { clusterMs } from "../../../world/cluster_time.ts";
 import { hasRoomFor } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";

@@ -3,9 +3,9 @@
  * each name that was looked up. It is not replicated; what is forgotten costs another query.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { childOf } from "../../../common/path.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { childOf } from "../../../base/common/path.ts";
 import type { PageValidator } from "../../../ufs/under_file_system.ts";
 import type { DirectoryInode, Inode } from "../../model/inode.ts";
 import { isSettled } from "./difference.ts";

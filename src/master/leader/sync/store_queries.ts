@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
-import { isWithin, type Path } from "../../../common/path.ts";
-import { SingleFlight } from "../../../world/concurrency.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { isWithin, type Path } from "../../../base/common/path.ts";
+import { SingleFlight } from "../../../base/world/concurrency.ts";
 import type { Inode } from "../../model/inode.ts";
 import { wasOnlyCached } from "../../model/listed_before.ts";
 import type { Loading, Prepared } from "../../model/listing.ts";

@@ -11,11 +11,11 @@
  * @module
  */
 
-import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
+import type { Timer } from "../../../base/world/ports.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UfsTree } from "../../../ufs/under_file_system.ts";
-import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { GuardedStore } from "./guarded_store.ts";
 import type { Observation, Observations } from "./observations.ts";

@@ -3,9 +3,9 @@
  * @module
  */
 
-import { RockpoolError } from "../../../common/errors.ts";
-import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../common/limits.ts";
-import { byteLengthOf, childOf, type Path } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../base/common/limits.ts";
+import { byteLengthOf, childOf, type Path } from "../../../base/common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";

@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
-import { parseDurationMs } from "../../../common/units.ts";
-import { UserKeys } from "../../../conf/user_keys.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
+import { parseDurationMs } from "../../../base/common/units.ts";
+import { UserKeys } from "../../../base/conf/user_keys.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import type { Call, LoadMetadata } from "../../model/api.ts";
 import type { DirectoryInode, Inode } from "../../model/inode.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
-import { encodeReceipt } from "../../../common/staging.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { encodeReceipt } from "../../../base/common/staging.ts";
 import type { CompleteFileOptions, CreateFileOptions } from "../../model/api.ts";
 import { allLeases } from "../../model/lease.ts";
 import {

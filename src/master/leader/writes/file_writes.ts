@@ -3,26 +3,26 @@
  * @module
  */
 
-import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { mark } from "../../../common/marks.ts";
-import { keepsHeaders } from "../../../common/object_headers.ts";
-import { orNull } from "../../../common/or_null.ts";
-import { nameOf, type Path, parentOf } from "../../../common/path.ts";
-import type { PosixAttributes } from "../../../common/posix.ts";
+import { hasReason, isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { keepsHeaders } from "../../../base/common/object_headers.ts";
+import { orNull } from "../../../base/common/or_null.ts";
+import { nameOf, type Path, parentOf } from "../../../base/common/path.ts";
+import type { PosixAttributes } from "../../../base/common/posix.ts";
 import {
   decodeReceipt,
   parseStagingPath,
   type Receipt,
   stagingPathIn,
-} from "../../../common/staging.ts";
+} from "../../../base/common/staging.ts";
 import {
   needsLeases,
   notStaged,
   notTheWrittenFile,
   removedOnceCreated,
-} from "../../../common/written_file_error.ts";
+} from "../../../base/common/written_file_error.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { storedParents } from "../../commands/writes/open.ts";
 import type {

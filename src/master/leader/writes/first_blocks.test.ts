@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileIdOfBlock, sequenceOf } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
+import { fileIdOfBlock, sequenceOf } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
 import { encodeEntry } from "../../model/command.ts";
 import {
   ALICE,

@@ -9,13 +9,13 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../../common/errors.ts";
-import { fileIdOf, type InodeId, usableContainerId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
-import { nameOf, parentOf } from "../../../common/path.ts";
-import { stagingPathIn } from "../../../common/staging.ts";
-import { clusterMs } from "../../../world/cluster_time.ts";
-import type { Timer } from "../../../world/ports.ts";
+import { ignoring, isRockpoolError } from "../../../base/common/errors.ts";
+import { fileIdOf, type InodeId, usableContainerId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { nameOf, parentOf } from "../../../base/common/path.ts";
+import { stagingPathIn } from "../../../base/common/staging.ts";
+import { clusterMs } from "../../../base/world/cluster_time.ts";
+import type { Timer } from "../../../base/world/ports.ts";
 import { fileInodeIn } from "../../commands/create.ts";
 import type { Call } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { isRockpoolError } from "../../../common/errors.ts";
-import { ROOT_INODE_ID, sequenceOf } from "../../../common/ids.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { ROOT_INODE_ID, sequenceOf } from "../../../base/common/ids.ts";
 import { LocalUnderFileSystem } from "../../../ufs/local/local_ufs.ts";
 import type { Call } from "../../model/api.ts";
 import {

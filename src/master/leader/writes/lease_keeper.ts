@@ -7,12 +7,12 @@
  * @module
  */
 
-import { isRockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import type { Staged } from "../../../common/staging.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import type { Staged } from "../../../base/common/staging.ts";
+import { forEachLimited } from "../../../base/world/concurrency.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { forEachLimited } from "../../../world/concurrency.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Path } from "../../../common/path.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { Call, CreateDirectoryOptions } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";

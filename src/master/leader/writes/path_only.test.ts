@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileIdOfBlock } from "../../../common/ids.ts";
+import { fileIdOfBlock } from "../../../base/common/ids.ts";
 import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root } from "../ufs_fixture.ts";
 import { SILENT_MS } from "./lease_keeper.ts";

@@ -6,9 +6,9 @@
  * one is calling, or it fails. Two open streams of one process at one path cannot be told apart.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
-import { ambiguousWriter } from "../../../common/written_file_error.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { ambiguousWriter } from "../../../base/common/written_file_error.ts";
 import type { Call, OperationId } from "../../model/api.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";

@@ -3,8 +3,8 @@
  * older, as during an upgrade. Their workers write to the final name in the under store. Pure.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { Path } from "../../../common/path.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { Call, CompleteFileOptions } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

@@ -3,8 +3,8 @@
  * has restarted has not heard of their writers.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import type { InodeId } from "../../../common/ids.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { descendants, type Listed } from "../../model/listing.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";

@@ -3,10 +3,10 @@
  *
  * Rockpool's own describe one version, except for what S3 clients have said of an object: its
  * locks stay, and the headers, metadata and tags that survive the change (common/object_headers.ts;
- * src/s3/attributes.ts has the format).
+ * src/front_ends/s3/attributes.ts has the format).
  * @module
  */
-import { META, survivesChange } from "../../../common/object_headers.ts";
+import { META, survivesChange } from "../../../base/common/object_headers.ts";
 
 type Xattr = Readonly<Record<string, Uint8Array>>;
 

@@ -3,7 +3,7 @@
  * common/revisions.ts explains serials and revisions. Pure.
  * @module
  */
-import { bool, list, nullable, struct, uint, type ValueOf } from "../../../common/codec.ts";
+import { bool, list, nullable, struct, uint, type ValueOf } from "../../../base/common/codec.ts";
 
 /** `count` blocks from `index` on, with consecutive serials. */
 const run = struct({ index: uint, serial: uint, count: uint });

@@ -2,9 +2,9 @@
  * The revisions that a file holds on to, and their blocks. Pure.
  * @module
  */
-import type { PersistenceState } from "../../../common/file_facts.ts";
-import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../../common/ids.ts";
-import { sequenceOfSerial, serialOf } from "../../../common/revisions.ts";
+import type { PersistenceState } from "../../../base/common/file_facts.ts";
+import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../../base/common/ids.ts";
+import { sequenceOfSerial, serialOf } from "../../../base/common/revisions.ts";
 import { blockIdsOf, blockIndexIn, lengthAt } from "../file_blocks.ts";
 import type { FileInode, Inode } from "../inode.ts";
 import type { NamespaceView } from "../inode_tree.ts";

@@ -15,7 +15,7 @@ import {
   type PosixFacts,
   SETGID,
   SETUID,
-} from "../../../common/posix.ts";
+} from "../../../base/common/posix.ts";
 import type { Inode } from "../inode.ts";
 import type { InodeExtras } from "../inode_extras.ts";
 

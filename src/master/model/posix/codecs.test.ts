@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { decode, encode } from "../../../common/codec.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import { parsePath } from "../../../common/path.ts";
+import { decode, encode } from "../../../base/common/codec.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import { parsePath } from "../../../base/common/path.ts";
 import { type Command, decodeEntry, encodeEntry } from "../command.ts";
 import { type InodeExtras, inodeExtras } from "../inode_extras.ts";
 

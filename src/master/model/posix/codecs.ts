@@ -2,7 +2,15 @@
  * POSIX values in commands and inodes. Pure.
  * @module
  */
-import { bytes, int, nullable, struct, uint, union, type ValueOf } from "../../../common/codec.ts";
+import {
+  bytes,
+  int,
+  nullable,
+  struct,
+  uint,
+  union,
+  type ValueOf,
+} from "../../../base/common/codec.ts";
 
 export const instant = struct({ seconds: int, nanoseconds: uint });
 

@@ -12,9 +12,9 @@
  * ```
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
-import type { KeyValueTransaction } from "../../../kv/kv.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
+import type { Path } from "../../../base/common/path.ts";
+import type { KeyValueTransaction } from "../../../base/kv/kv.ts";
 import { isEditedSinceQueued, withoutEdits } from "../edits/revisions.ts";
 import { type FileInode, type Inode, NO_PARENT } from "../inode.ts";
 import { type NamespaceView, targetOf } from "../inode_tree.ts";

@@ -8,7 +8,7 @@
  * files have to be read. No server can follow such a link out of its store.
  * @module
  */
-import { LINK_TARGET_BYTES_MAX } from "../../../common/posix.ts";
+import { LINK_TARGET_BYTES_MAX } from "../../../base/common/posix.ts";
 
 export const LINK_FILE_BYTES = 4133;
 const HEADER = new TextEncoder().encode("rockpool symbolic link 1\n");

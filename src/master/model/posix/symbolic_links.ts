@@ -2,8 +2,14 @@
  * Resolves symbolic links within the namespace, for clients that do not know links. Pure.
  * @module
  */
-import { NAME_BYTES_MAX } from "../../../common/limits.ts";
-import { byteLengthOf, childOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import { NAME_BYTES_MAX } from "../../../base/common/limits.ts";
+import {
+  byteLengthOf,
+  childOf,
+  type Path,
+  parentOf,
+  ROOT_PATH,
+} from "../../../base/common/path.ts";
 import type { Principal } from "../api.ts";
 import type { Inode } from "../inode.ts";
 import { type NamespaceView, targetOf } from "../inode_tree.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
-import { instantOf, type PosixAttributes } from "../../../common/posix.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { instantOf, type PosixAttributes } from "../../../base/common/posix.ts";
 import {
   createMaster,
   list,

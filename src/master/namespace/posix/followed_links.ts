@@ -4,9 +4,9 @@
  * other link is empty and cannot be opened.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { Path } from "../../../common/path.ts";
-import { plainFacts } from "../../../common/posix.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { plainFacts } from "../../../base/common/posix.ts";
 import type { Call, FileInfo } from "../../model/api.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";

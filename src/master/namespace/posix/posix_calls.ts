@@ -3,9 +3,9 @@
  * @module
  */
 
-import type { Path } from "../../../common/path.ts";
-import type { PosixAttributes } from "../../../common/posix.ts";
-import { removedOnceCreated } from "../../../common/written_file_error.ts";
+import type { Path } from "../../../base/common/path.ts";
+import type { PosixAttributes } from "../../../base/common/posix.ts";
+import { removedOnceCreated } from "../../../base/common/written_file_error.ts";
 import type { CallParts } from "../../leader/call_parts.ts";
 import type { Prepare } from "../../leader/proposer.ts";
 import { freshnessFor } from "../../leader/sync/ufs_loader.ts";

@@ -2,7 +2,7 @@
  * Bounds the workers that are ejected. Pure.
  * @module
  */
-import type { WorkerId } from "../../../common/ids.ts";
+import type { WorkerId } from "../../../base/common/ids.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 
 export type EjectionLimits = {

@@ -3,10 +3,10 @@
  * of them, such as a slow bucket or an overloaded fleet, is no worker's fault.
  * @module
  */
-import { ignoring } from "../../../common/errors.ts";
-import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { World } from "../../../world/ports.ts";
-import { orTimeout } from "../../../world/waiting.ts";
+import { ignoring } from "../../../base/common/errors.ts";
+import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
+import type { World } from "../../../base/world/ports.ts";
+import { orTimeout } from "../../../base/world/waiting.ts";
 
 /** A worker is an outlier if it takes this many times as long as a witness. */
 export const OUTLIER_FACTOR = 5;

@@ -3,8 +3,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FakeTime } from "../../../world/time_fixture.ts";
-import { sleep } from "../../../world/waiting.ts";
+import { FakeTime } from "../../../base/world/time_fixture.ts";
+import { sleep } from "../../../base/world/waiting.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 import { WorkerHealth } from "./worker_health.ts";
 

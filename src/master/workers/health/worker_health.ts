@@ -11,16 +11,16 @@
  * @module
  */
 
-import type { WorkerId } from "../../../common/ids.ts";
-import { mark } from "../../../common/marks.ts";
-import { formatSize } from "../../../common/units.ts";
+import type { WorkerId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { formatSize } from "../../../base/common/units.ts";
 import {
   type DegradedWorker,
   FAULT_CAUSES,
   type FaultCause,
-} from "../../../common/worker_faults.ts";
-import type { WorkerCondition } from "../../../proto/gen/worker_condition.ts";
-import type { World } from "../../../world/ports.ts";
+} from "../../../base/common/worker_faults.ts";
+import type { World } from "../../../base/world/ports.ts";
+import type { WorkerCondition } from "../../../network/proto/gen/worker_condition.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 import { Check } from "./check.ts";
 import { chooseEjected, type EjectionLimits } from "./ejection.ts";

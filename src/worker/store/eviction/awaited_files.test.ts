@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf, fileIdOfBlock } from "../../../common/ids.ts";
+import { blockIdOf, fileIdOfBlock } from "../../../base/common/ids.ts";
 import { AwaitedFiles } from "./awaited_files.ts";
 
 const SECOND_MS = 1000;

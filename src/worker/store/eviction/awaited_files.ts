@@ -4,7 +4,7 @@
  * such a file for a day or longer.
  * @module
  */
-import type { InodeId } from "../../../common/ids.ts";
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 
 /** Writers wait for the end of a file for this long, at this worker and others. */

@@ -3,12 +3,15 @@ import { writeFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { blockIdOf, fileIdOfBlock } from "../../../common/ids.ts";
-import { BlockWorker, type WriteRequestCommandInit } from "../../../proto/gen/block_worker.ts";
-import type { GetFileInfoPRequest } from "../../../proto/gen/file_system_master.ts";
-import type { RpcChannel } from "../../../rpc/channel.ts";
-import { nodeWorld } from "../../../world/node_world.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { blockIdOf, fileIdOfBlock } from "../../../base/common/ids.ts";
+import { nodeWorld } from "../../../base/world/node_world.ts";
+import {
+  BlockWorker,
+  type WriteRequestCommandInit,
+} from "../../../network/proto/gen/block_worker.ts";
+import type { GetFileInfoPRequest } from "../../../network/proto/gen/file_system_master.ts";
+import type { RpcChannel } from "../../../network/rpc/channel.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";
 import type { Fixture } from "../../worker_fixture.ts";
 import { until, withWorker } from "../../worker_fixture.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { blockIdOf } from "../../../common/ids.ts";
+import { blockIdOf } from "../../../base/common/ids.ts";
 import { BlockEntry } from "../block_entry.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction_order.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf } from "../../../common/ids.ts";
+import { blockIdOf } from "../../../base/common/ids.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import { LrfuOrder, LruOrder } from "./eviction_order.ts";
 import { ABANDONED_MS } from "./extras_first.ts";

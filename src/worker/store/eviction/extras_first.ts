@@ -5,7 +5,7 @@
  * get only spare space: free space, that of abandoned blocks, and that of each other.
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { BlockEntry } from "../block_entry.ts";
 import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
 

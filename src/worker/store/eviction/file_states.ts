@@ -9,16 +9,16 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../../common/errors.ts";
-import type { BlockId, InodeId } from "../../../common/ids.ts";
-import { fileIdOfBlock } from "../../../common/ids.ts";
-import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../common/revisions.ts";
-import type { FileInfo } from "../../../proto/gen/file_system_master.ts";
-import { FileSystemMasterWorkerService } from "../../../proto/gen/file_system_master.ts";
-import { UserRights } from "../../../proto/gen/rockpool_internal.ts";
-import { forEachLimited, SingleFlight } from "../../../world/concurrency.ts";
-import type { Clock, Timers } from "../../../world/ports.ts";
-import { withTimeLimit } from "../../../world/waiting.ts";
+import { ignoring, isRockpoolError } from "../../../base/common/errors.ts";
+import type { BlockId, InodeId } from "../../../base/common/ids.ts";
+import { fileIdOfBlock } from "../../../base/common/ids.ts";
+import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../base/common/revisions.ts";
+import { forEachLimited, SingleFlight } from "../../../base/world/concurrency.ts";
+import type { Clock, Timers } from "../../../base/world/ports.ts";
+import { withTimeLimit } from "../../../base/world/waiting.ts";
+import type { FileInfo } from "../../../network/proto/gen/file_system_master.ts";
+import { FileSystemMasterWorkerService } from "../../../network/proto/gen/file_system_master.ts";
+import { UserRights } from "../../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";
 
 /**

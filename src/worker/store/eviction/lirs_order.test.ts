@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockIdOf } from "../../../common/ids.ts";
-import { mixBits } from "../../../common/placement.ts";
+import { blockIdOf } from "../../../base/common/ids.ts";
+import { mixBits } from "../../../base/common/placement.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import { LirsOrder } from "./lirs_order.ts";
 

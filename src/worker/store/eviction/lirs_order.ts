@@ -13,8 +13,8 @@
  * - while the main list is far below its share.
  * @module
  */
-import { type BlockId, isPartialId, wholeIdOf } from "../../../common/ids.ts";
-import { mixBits } from "../../../common/placement.ts";
+import { type BlockId, isPartialId, wholeIdOf } from "../../../base/common/ids.ts";
+import { mixBits } from "../../../base/common/placement.ts";
 import type { BlockEntry } from "../block_entry.ts";
 import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
 

@@ -11,10 +11,10 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
-import type { Clock, Timers } from "../../../world/ports.ts";
-import { sleep } from "../../../world/waiting.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../../base/common/ids.ts";
+import type { Clock, Timers } from "../../../base/world/ports.ts";
+import { sleep } from "../../../base/world/waiting.ts";
 import type { BlockEntry, Placement, Questions } from "../block_entry.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 import { AwaitedFiles } from "./awaited_files.ts";

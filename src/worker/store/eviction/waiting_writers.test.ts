@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRockpoolError } from "../../../common/errors.ts";
-import { type BlockId, blockIdOf, fileIdOfBlock } from "../../../common/ids.ts";
-import { FakeTime } from "../../../world/time_fixture.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { type BlockId, blockIdOf, fileIdOfBlock } from "../../../base/common/ids.ts";
+import { FakeTime } from "../../../base/world/time_fixture.ts";
 import { Reservations } from "../reservations.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import type { FileState } from "./file_states.ts";

@@ -6,9 +6,9 @@
  * the file up, its blocks make room for the others.
  * @module
  */
-import { BoundedMap } from "../../../common/bounded_map.ts";
-import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../../common/ids.ts";
-import { CHUNK_BYTES } from "../../../common/limits.ts";
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { type BlockId, fileIdOfBlock, type InodeId, sequenceOf } from "../../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../../base/common/limits.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 
 /**

@@ -8,11 +8,16 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { DecodeError } from "../../../common/bytes.ts";
-import { isRockpoolError, messageOf, RockpoolError, withStatus } from "../../../common/errors.ts";
-import { type BlockId, fileIdOfBlock } from "../../../common/ids.ts";
-import type { Timer } from "../../../world/ports.ts";
-import { retry } from "../../../world/waiting.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
+import {
+  isRockpoolError,
+  messageOf,
+  RockpoolError,
+  withStatus,
+} from "../../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../../base/common/ids.ts";
+import type { Timer } from "../../../base/world/ports.ts";
+import { retry } from "../../../base/world/waiting.ts";
 import type { BlockChange, HiddenFileReader, OverflowStores } from "../../api/worker_api.ts";
 import { BlockReader } from "../block_reader.ts";
 import type { BlockStoreDeps } from "../block_store_options.ts";

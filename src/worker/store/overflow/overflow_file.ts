@@ -2,9 +2,9 @@
  * Writes and reads the hidden file of one block in an under store (overflow_blocks.ts).
  * @module
  */
-import { RockpoolError } from "../../../common/errors.ts";
-import type { BlockId } from "../../../common/ids.ts";
-import { CHUNK_BYTES, PAGE_BYTES } from "../../../common/limits.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../../base/common/limits.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
 import type { Payload } from "../../../data_plane/payload.ts";
 import type { HiddenFileReader, HiddenFileWriter } from "../../api/worker_api.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { type Disk, nodeDisk } from "../disk.ts";
 import { type Folder, id, inFolder, quotaBytes } from "../store_fixture.ts";
 import { type OverflowNote, OverflowNotes } from "./overflow_notes.ts";

@@ -15,10 +15,10 @@
  * @module
  */
 import { join } from "node:path";
-import { DecodeError } from "../../../common/bytes.ts";
-import { branded, bytes, i64, row, struct, text, u64 } from "../../../common/codec.ts";
-import { isRockpoolError, messageOf } from "../../../common/errors.ts";
-import type { BlockId } from "../../../common/ids.ts";
+import { DecodeError } from "../../../base/common/bytes.ts";
+import { branded, bytes, i64, row, struct, text, u64 } from "../../../base/common/codec.ts";
+import { isRockpoolError, messageOf } from "../../../base/common/errors.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
 import { filesIn } from "../adopted_files.ts";
 import type { BlockStoreDeps } from "../block_store_options.ts";
 import { namesFor, spelledBy } from "./bytes_in_names.ts";

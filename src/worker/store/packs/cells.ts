@@ -3,7 +3,7 @@
  * reader, and becomes a hole when the last is released.
  * @module
  */
-import { invariant } from "../../../common/invariant.ts";
+import { invariant } from "../../../base/common/invariant.ts";
 
 export class Cells {
   readonly #references: number[] = [];

@@ -7,8 +7,8 @@
  * It excludes other writes, but never readers, which keep their cell.
  * @module
  */
-import type { BlockId } from "../../../common/ids.ts";
-import { invariant } from "../../../common/invariant.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
+import { invariant } from "../../../base/common/invariant.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
 import type { Payload } from "../../../data_plane/payload.ts";
 import type { OpenBlock } from "../block_reader.ts";

@@ -15,9 +15,9 @@
  * A new layout gets a new digit in the magic.
  * @module
  */
-import type { BlockId } from "../../../common/ids.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
+import { pageCountOf } from "../../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
-import { pageCountOf } from "../../../kernels/block_kernel.ts";
 import type { PageChecksums } from "../page_checksums.ts";
 
 export const PACK_MAGIC = Buffer.from("RPPACKS1", "latin1");

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ignoring } from "../../../common/errors.ts";
+import { ignoring } from "../../../base/common/errors.ts";
 import type { BlockStore } from "../block_store.ts";
 import { nodeDisk } from "../disk.ts";
 import type { Folder } from "../store_fixture.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 import { join } from "node:path";
-import { SMALL_FILE_BYTES } from "../../../common/limits.ts";
+import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import type { BlockFacts } from "../block_entry.ts";
 import { Pack, type PackAdopter, type PackDeps } from "./pack.ts";
 import { cellBytesOf } from "./pack_index.ts";

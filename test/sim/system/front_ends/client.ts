@@ -5,14 +5,14 @@
 import { dirname } from "node:path/posix";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isRockpoolError } from "../../../../src/base/common/errors.ts";
+import { orNull } from "../../../../src/base/common/or_null.ts";
 import type {
   FileStatus,
   FileSystem,
   LoadMetadata,
   SeenPath,
 } from "../../../../src/client/file_system.ts";
-import { isRockpoolError } from "../../../../src/common/errors.ts";
-import { orNull } from "../../../../src/common/or_null.ts";
 import {
   ABSENT,
   bytesOf,

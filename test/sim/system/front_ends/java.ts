@@ -6,22 +6,22 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { WorkerNetAddress } from "../../../../src/base/common/file_facts.ts";
+import { Semaphore } from "../../../../src/base/world/concurrency.ts";
 import { FileSystem } from "../../../../src/client/file_system.ts";
 import type { MasterPort, WorkerPort } from "../../../../src/client/ports.ts";
-import type { WorkerNetAddress } from "../../../../src/common/file_facts.ts";
 import {
   BlockWorker,
   RequestType,
   type WriteRequestCommandInit,
   type WriteRequestInit,
   type WriteResponse,
-} from "../../../../src/proto/gen/block_worker.ts";
+} from "../../../../src/network/proto/gen/block_worker.ts";
 import {
   FileSystemMasterClientService,
   WritePType,
-} from "../../../../src/proto/gen/file_system_master.ts";
-import type { BidiCall } from "../../../../src/rpc/channel.ts";
-import { Semaphore } from "../../../../src/world/concurrency.ts";
+} from "../../../../src/network/proto/gen/file_system_master.ts";
+import type { BidiCall } from "../../../../src/network/rpc/channel.ts";
 import { BLOCK_BYTES, bytesOf, halvesOf } from "../contract/content.ts";
 import { isThrough, type Operation, type Result } from "../contract/history.ts";
 import { clientFrontEnd, type FrontEnd, failureOf } from "./client.ts";

@@ -6,9 +6,12 @@
 import { constants } from "node:fs";
 import { constants as system } from "node:os";
 import { basename, dirname } from "node:path/posix";
-import type { KernelCache } from "../../../../src/fuse/kernel/device.ts";
-import { OPEN_FLAG } from "../../../../src/fuse/kernel/protocol.ts";
-import type { FuseRequest, Operation as Request } from "../../../../src/fuse/kernel/request.ts";
+import type { KernelCache } from "../../../../src/front_ends/fuse/kernel/device.ts";
+import { OPEN_FLAG } from "../../../../src/front_ends/fuse/kernel/protocol.ts";
+import type {
+  FuseRequest,
+  Operation as Request,
+} from "../../../../src/front_ends/fuse/kernel/request.ts";
 
 const { O_APPEND, O_CREAT, O_EXCL, S_IFDIR, S_IFMT } = constants;
 const ROOT_NODE = 1;

@@ -5,8 +5,8 @@
 
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TO_END } from "../../../../src/common/file_lock.ts";
-import { Semaphore } from "../../../../src/world/concurrency.ts";
+import { TO_END } from "../../../../src/base/common/file_lock.ts";
+import { Semaphore } from "../../../../src/base/world/concurrency.ts";
 import {
   ABSENT,
   bytesOf,

@@ -4,8 +4,8 @@
  */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { buffer } from "node:stream/consumers";
-import { signV2 } from "../../../../src/s3/auth/signature_v2.ts";
-import { dial } from "../../../../src/tls/dial.ts";
+import { signV2 } from "../../../../src/front_ends/s3/auth/signature_v2.ts";
+import { dial } from "../../../../src/network/tls/dial.ts";
 import { ABSENT, bytesOf, contentOf, halvesOf, INCOMPLETE } from "../contract/content.ts";
 import type { Operation, Result } from "../contract/history.ts";
 import type { FrontEnd } from "./client.ts";

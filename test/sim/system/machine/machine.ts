@@ -6,7 +6,7 @@
  * `Machine.call` is the only way from one to another.
  * @module
  */
-import { invariant } from "../../../../src/common/invariant.ts";
+import { invariant } from "../../../../src/base/common/invariant.ts";
 import { SimRandom } from "../../random.ts";
 import { Host, Lane, Scheduler, type SimEvent } from "../../scheduler.ts";
 

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { codeOf } from "../../../../src/common/errors.ts";
+import { codeOf } from "../../../../src/base/common/errors.ts";
 import { ABSENT, bytesOf, type Content } from "../contract/content.ts";
 import { FILES, type Stored } from "../contract/history.ts";
 import { type Store, storedContentOf } from "./store.ts";

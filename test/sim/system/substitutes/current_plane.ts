@@ -4,9 +4,9 @@
  * @module
  */
 
-import { PAGE_BYTES } from "../../../../src/common/limits.ts";
+import { PAGE_BYTES } from "../../../../src/base/common/limits.ts";
+import { type BlockKernel, CHUNK_TAG } from "../../../../src/base/kernels/block_kernel.ts";
 import { DataPlane, type DataPlaneOptions } from "../../../../src/data_plane/data_plane.ts";
-import { type BlockKernel, CHUNK_TAG } from "../../../../src/kernels/block_kernel.ts";
 import { SimRandom } from "../../random.ts";
 import { type Machine, machine, type Process } from "../machine/machine.ts";
 

@@ -1,12 +1,12 @@
 /**
- * Replaces src/kv/lmdb_kv.ts: metadata in memory, which a restart rebuilds from the journal.
+ * Replaces src/base/kv/lmdb_kv.ts: metadata in memory, which a restart rebuilds from the journal.
  * @module
  */
 import { readFile, writeFile } from "node:fs/promises";
-import { MemoryKeyValueStore } from "../../../../src/kv/memory_kv.ts";
+import { MemoryKeyValueStore } from "../../../../src/base/kv/memory_kv.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the module stays as it is
-export * from "../../../../src/kv/lmdb_kv.ts";
+export * from "../../../../src/base/kv/lmdb_kv.ts";
 
 export function openLmdb() {
   const store = new MemoryKeyValueStore({

@@ -1,5 +1,5 @@
 /**
- * Replaces src/common/marks.ts.
+ * Replaces src/base/common/marks.ts.
  * @module
  */
 

@@ -1,5 +1,5 @@
 /**
- * Replaces src/common/per_process.ts.
+ * Replaces src/base/common/per_process.ts.
  * @module
  */
 import { machine, type Process } from "../machine/machine.ts";

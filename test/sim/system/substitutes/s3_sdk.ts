@@ -3,7 +3,7 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { invariant } from "../../../../src/common/invariant.ts";
+import { invariant } from "../../../../src/base/common/invariant.ts";
 import { flatBytesOf } from "../../../../src/ufs/s3/upload_body.ts";
 import type { Nemesis } from "../nemesis.ts";
 import { type Bucket, type Input, s3Failure } from "../stores/bucket.ts";

@@ -1,14 +1,15 @@
 /**
- * Replaces src/journal/thread_port.ts: the journal runs on the main thread. Small segments and
+ * Replaces src/consensus/journal/thread_port.ts: the journal runs on the main thread. Small segments and
  * coarse ticks keep seeds cheap.
  * @module
  */
-import type { ConnectThread } from "../../../../src/journal/api/journal_protocol.ts";
-import { inProcess } from "../../../../src/journal/thread_port.ts";
-import { crc32c } from "../../../../src/kernels/fallback.ts";
+
+import { crc32c } from "../../../../src/base/kernels/fallback.ts";
+import type { ConnectThread } from "../../../../src/consensus/journal/api/journal_protocol.ts";
+import { inProcess } from "../../../../src/consensus/journal/thread_port.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the module stays as it is
-export * from "../../../../src/journal/thread_port.ts";
+export * from "../../../../src/consensus/journal/thread_port.ts";
 
 export const SEGMENT_BYTES = 256 * 1024;
 const TICK_MS = 100;

@@ -5,10 +5,10 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { orNull } from "../../../../src/base/common/or_null.ts";
+import { nameOf, parentOf, parsePath } from "../../../../src/base/common/path.ts";
 import type { FileStatus, FileSystem } from "../../../../src/client/file_system.ts";
 import { DirectoryCache } from "../../../../src/client/session/directory_cache.ts";
-import { orNull } from "../../../../src/common/or_null.ts";
-import { nameOf, parentOf, parsePath } from "../../../../src/common/path.ts";
 import { ABSENT, bytesOf, contentOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { CHANGES, Tree } from "./tree.ts";

@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { WorkerNetAddress } from "../../../../src/base/common/file_facts.ts";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
-import type { WorkerNetAddress } from "../../../../src/common/file_facts.ts";
-import { BlockWorker } from "../../../../src/proto/gen/block_worker.ts";
+import { BlockWorker } from "../../../../src/network/proto/gen/block_worker.ts";
 import { bytesOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { machine } from "../machine/machine.ts";

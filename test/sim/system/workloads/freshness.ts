@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { basename, dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
-import { orNull } from "../../../../src/common/or_null.ts";
+import { orNull } from "../../../../src/base/common/or_null.ts";
 import { ABSENT, bytesOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";

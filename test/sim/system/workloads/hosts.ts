@@ -4,8 +4,8 @@
  */
 import { constants } from "node:fs";
 import { basename, dirname } from "node:path/posix";
+import { orNull } from "../../../../src/base/common/or_null.ts";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
-import { orNull } from "../../../../src/common/or_null.ts";
 import { ABSENT, bytesOf, type Content, contentOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { type Kernel, nullIfMissing } from "../front_ends/kernel.ts";

@@ -3,7 +3,7 @@
  * arithmetic of ranges with the product.
  * @module
  */
-import type { LockRange } from "../../../../src/common/file_lock.ts";
+import type { LockRange } from "../../../../src/base/common/file_lock.ts";
 
 /** The last byte stands for the rest of the file. */
 export const LOCKED_BYTES = 6;

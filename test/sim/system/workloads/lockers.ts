@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { constants } from "node:fs";
+import type { LockRange } from "../../../../src/base/common/file_lock.ts";
 import type { FileSystem, WriteType } from "../../../../src/client/file_system.ts";
-import type { LockRange } from "../../../../src/common/file_lock.ts";
-import { LOCK_TYPES } from "../../../../src/fuse/kernel/protocol.ts";
+import { LOCK_TYPES } from "../../../../src/front_ends/fuse/kernel/protocol.ts";
 import type { Descriptor, Kernel } from "../front_ends/kernel.ts";
 import { SESSION_TIMEOUT_MS } from "../scenario.ts";
 import { outcomeOf } from "./workload.ts";

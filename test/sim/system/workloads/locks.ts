@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TO_END } from "../../../../src/common/file_lock.ts";
+import { TO_END } from "../../../../src/base/common/file_lock.ts";
 import { bytesOf, contentOf, patched } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import type { Dice } from "../dice.ts";

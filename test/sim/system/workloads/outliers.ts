@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { FaultCause } from "../../../../src/base/common/worker_faults.ts";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
-import type { FaultCause } from "../../../../src/common/worker_faults.ts";
-import { BlockMasterClientService } from "../../../../src/proto/gen/block_master.ts";
+import { BlockMasterClientService } from "../../../../src/network/proto/gen/block_master.ts";
 import { bytesOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import type { Process } from "../machine/machine.ts";

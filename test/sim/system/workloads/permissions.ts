@@ -7,9 +7,9 @@
 import assert from "node:assert/strict";
 import { basename, dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parsePath } from "../../../../src/base/common/path.ts";
 import type { FileStatus, FileSystem } from "../../../../src/client/file_system.ts";
 import type { Session } from "../../../../src/client/session/session.ts";
-import { parsePath } from "../../../../src/common/path.ts";
 import { type Content, contentOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRockpoolError } from "../../../../src/common/errors.ts";
+import { isRockpoolError } from "../../../../src/base/common/errors.ts";
 import type { SimulatedCluster } from "../cluster.ts";
 import type { Dice } from "../dice.ts";
 import { Errno } from "../front_ends/kernel.ts";

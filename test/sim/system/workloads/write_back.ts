@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FileEdits } from "../../../../src/proto/gen/edits.ts";
+import { FileEdits } from "../../../../src/network/proto/gen/edits.ts";
 import {
   ABSENT,
   bytesOf,

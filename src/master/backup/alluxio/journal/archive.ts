@@ -6,7 +6,7 @@
  */
 import { open } from "node:fs/promises";
 import { posix } from "node:path";
-import { DecodeError } from "../../../../common/bytes.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
 import { gunzip, isOfZlib } from "../gunzip.ts";
 import { PieceReader, type Pieces } from "../pieces.ts";
 

@@ -2,11 +2,11 @@
  * Applies changes of Alluxio's journal to its files and directories, in the way its masters do.
  * @module
  */
-import type { AclAction, AclEntry, AclEntryType } from "../../../../common/acl.ts";
+import type { AclAction, AclEntry, AclEntryType } from "../../../../base/common/acl.ts";
 import {
   AclEntryType as EntryType,
   type AclEntry as JournalAclEntry,
-} from "../../../../proto/gen/acl.ts";
+} from "../../../../network/proto/gen/acl.ts";
 import {
   type InodeDirectoryEntry,
   type InodeFileEntry,
@@ -15,8 +15,8 @@ import {
   type UpdateInodeDirectoryEntry,
   type UpdateInodeEntry,
   type UpdateInodeFileEntry,
-} from "../../../../proto/gen/alluxio_journal.ts";
-import { XAttrUpdateStrategy } from "../../../../proto/gen/journal_file.ts";
+} from "../../../../network/proto/gen/alluxio_journal.ts";
+import { XAttrUpdateStrategy } from "../../../../network/proto/gen/journal_file.ts";
 import { type AccessList, changeLists } from "../../../model/acl.ts";
 import { accessControlListOf, accessListFrom, bitsOf } from "../access_list.ts";
 

@@ -12,7 +12,7 @@
  * ```
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
 import { MessageReader } from "../message_reader.ts";
 import { PieceReader, type Pieces } from "../pieces.ts";
 import type { JournalSink } from "./journal_sink.ts";

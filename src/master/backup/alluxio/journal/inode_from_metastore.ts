@@ -3,7 +3,7 @@
  * create them.
  * @module
  */
-import { Inode } from "../../../../proto/gen/alluxio_metastore.ts";
+import { Inode } from "../../../../network/proto/gen/alluxio_metastore.ts";
 import type { JournalInode } from "./change_inode.ts";
 
 export function inodeFromMetastore(bytes: Uint8Array): JournalInode {

@@ -18,8 +18,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { DecodeError } from "../../../../common/bytes.ts";
-import { MemoryKeyValueStore } from "../../../../kv/memory_kv.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
+import { MemoryKeyValueStore } from "../../../../base/kv/memory_kv.ts";
 import { LocalUnderFileSystem } from "../../../../ufs/local/local_ufs.ts";
 import { type Inode, inodeRow } from "../../../model/inode.ts";
 import { TABLE } from "../../../model/row_keys.ts";

@@ -4,7 +4,7 @@
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { KeyValueStore } from "../../../../kv/kv.ts";
+import type { KeyValueStore } from "../../../../base/kv/kv.ts";
 import type { AlluxioEntries } from "../entry_reader.ts";
 import type { Pieces } from "../pieces.ts";
 import { unpackArchive } from "./archive.ts";

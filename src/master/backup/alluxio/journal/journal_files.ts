@@ -2,8 +2,8 @@
  * What the readers of Alluxio's journals share: their view of its folder, and their errors.
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
-import { RockpoolError } from "../../../../common/errors.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
+import { RockpoolError } from "../../../../base/common/errors.ts";
 import type { BackupSource } from "../../backup_file.ts";
 import { type Pieces, piecesOf } from "../pieces.ts";
 

@@ -2,9 +2,9 @@
  * Takes what a journal of Alluxio contains, and replays it.
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
-import type { KeyValueTransaction } from "../../../../kv/kv.ts";
-import { WireReader } from "../../../../proto/wire_reader.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
+import type { KeyValueTransaction } from "../../../../base/kv/kv.ts";
+import { WireReader } from "../../../../network/proto/wire_reader.ts";
 import { takeFields } from "../entry_reader.ts";
 import type { Pieces } from "../pieces.ts";
 import { inodeFromMetastore } from "./inode_from_metastore.ts";

@@ -10,7 +10,7 @@
  * in little-endian.
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
 import { PieceReader, type Pieces } from "../pieces.ts";
 
 const MAGIC = 0x184d2204;

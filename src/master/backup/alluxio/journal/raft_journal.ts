@@ -17,9 +17,9 @@
  * @module
  */
 import { posix } from "node:path";
-import { DecodeError } from "../../../../common/bytes.ts";
-import { crc32c } from "../../../../kernels/fallback.ts";
-import { WireReader } from "../../../../proto/wire_reader.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
+import { crc32c } from "../../../../base/kernels/fallback.ts";
+import { WireReader } from "../../../../network/proto/wire_reader.ts";
 import { PieceReader, type Pieces } from "../pieces.ts";
 import { readCheckpoint } from "./checkpoint.ts";
 import { damagedJournal, type JournalFiles, readFileWith } from "./journal_files.ts";

@@ -10,8 +10,8 @@
  * ```
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
-import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../../../kv/kv.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
+import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../../../base/kv/kv.ts";
 import {
   AddMountPointEntry,
   AddSyncPointEntry,
@@ -29,7 +29,7 @@ import {
   UpdateInodeDirectoryEntry,
   UpdateInodeEntry,
   UpdateInodeFileEntry,
-} from "../../../../proto/gen/alluxio_journal.ts";
+} from "../../../../network/proto/gen/alluxio_journal.ts";
 import { ENTRY, type TakeEntry } from "../entry_reader.ts";
 import {
   type JournalInode,

@@ -3,7 +3,7 @@
  * @module
  */
 import { posix } from "node:path";
-import { DecodeError } from "../../../../common/bytes.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
 import { Heap } from "../heap.ts";
 import { damagedJournal, type JournalFile, type JournalFiles } from "./journal_files.ts";
 import { RocksTable } from "./rocks_table.ts";

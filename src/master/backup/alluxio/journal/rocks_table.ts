@@ -11,7 +11,7 @@
  * The key of a row ends with 8 bytes: the kind of change (u8), and its number (u56).
  * @module
  */
-import { DecodeError } from "../../../../common/bytes.ts";
+import { DecodeError } from "../../../../base/common/bytes.ts";
 import type { BackupSource } from "../../backup_file.ts";
 import { unpackBlock } from "./lz4.ts";
 

@@ -1,0 +1,71 @@
+/**
+ * Writes the file of an edge client. An overwrite is staged, so the old file outlasts a failure.
+ * @module
+ */
+import { randomUUID } from "node:crypto";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { META } from "../../../base/common/object_headers.ts";
+import { childOf, nameOf, parentOf, parsePath } from "../../../base/common/path.ts";
+import type { FileSystem } from "../../../client/file_system.ts";
+import type { SeenPath } from "../../../client/master_options.ts";
+import { closed } from "../../../client/write/closed.ts";
+import { encodeAttributes } from "../../s3/attributes.ts";
+import type { EdgeBody, EdgeWriteOptions } from "../ports.ts";
+import { edgeStatus } from "../status.ts";
+import type { EdgeStatus } from "../words.ts";
+
+/** Until all masters are upgraded, and in older clients, an upload has such a name. */
+export const UPLOAD_PREFIX = ".rockpool-upload-";
+
+/** Headers are stored as the S3 API stores them, so both show them, and they reach the bucket. */
+function attributesOf(given: Readonly<Record<string, string>>) {
+  const all = Object.entries(given);
+  const meta = all.filter(([name]) => name.startsWith(META));
+  return encodeAttributes({
+    headers: Object.fromEntries(all.filter(([name]) => !name.startsWith(META))),
+    meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META.length), value])),
+  });
+}
+
+/** If the body fails, or the signal fires before its end, nothing changes. */
+export async function upload(
+  client: Pick<FileSystem, "createFile">,
+  path: string,
+  body: EdgeBody,
+  options: EdgeWriteOptions & { readonly seen?: SeenPath | undefined },
+  hasLeases: boolean,
+): Promise<EdgeStatus> {
+  const { isOverwrite, operation, signal, headers, seen } = options;
+  const isNamed = isOverwrite && !hasLeases;
+  const first = isNamed ? childOf(parentOf(parsePath(path)), UPLOAD_PREFIX + randomUUID()) : path;
+  const out = await client.createFile(first, {
+    isStaged: isOverwrite && hasLeases,
+    signal,
+    ...(headers && { xattr: attributesOf(headers) }),
+  });
+  out.on("error", () => undefined); // the next call reports it
+  out.dropOn(signal);
+  try {
+    await pipeline(Readable.from(body.chunks, { objectMode: false }), out, { signal, end: false });
+    const swap = isOverwrite && { path, isOverwrite, operationId: operation ?? undefined };
+    const status = await out.publish({
+      ...swap,
+      ...(seen && { ifUnchanged: [seen] }),
+      returnsStatus: true,
+    });
+    // Others may have removed or replaced the file at once.
+    return edgeStatus(
+      status ?? {
+        ...out.status,
+        path,
+        name: nameOf(parsePath(path)),
+        isCompleted: true,
+        lengthBytes: out.lengthBytes,
+      },
+    );
+  } catch (error) {
+    await closed(out.destroy()); // until then, it may still complete the file
+    throw error;
+  }
+}

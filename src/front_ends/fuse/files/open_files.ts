@@ -1,0 +1,560 @@
+/**
+ * Opens and closes files, and decides which close commits.
+ * @module
+ */
+
+import { isRockpoolError } from "../../../base/common/errors.ts";
+import { invariant } from "../../../base/common/invariant.ts";
+import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
+import { type PosixAttributes, SETGID, SETUID } from "../../../base/common/posix.ts";
+import { TransientMap } from "../../../base/common/transient_map.ts";
+import type { FileStatus } from "../../../client/file_status.ts";
+import { AS_KNOWN } from "../../../client/options.ts";
+import type { Session } from "../../../client/session/session.ts";
+import type { Identity } from "../host/identities.ts";
+import { isSameProcess, writesFile } from "../host/processes.ts";
+import type { Entry } from "../kernel/answer.ts";
+import { answering, FuseError } from "../kernel/errno.ts";
+import { ALLOCATE_KEEP_SIZE, OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
+import type { OperationOf } from "../kernel/request.ts";
+import { type Actor, childPath } from "../names/addressing.ts";
+import { type ExternalWrites, SYNCED } from "../names/external_writes.ts";
+import { type Node, versionOf } from "../names/nodes.ts";
+import { checkStorable } from "../names/storable_names.ts";
+import { READ, type View, WRITE } from "../names/view.ts";
+import { type SavedState, sourceOf } from "../recovery/rows.ts";
+import { type Handle, handleOfRow, hasLostWrites, reportFailure, rowOfHandle } from "./handle.ts";
+import { Locks } from "./locks.ts";
+import { OpenFile, type OpenFileParts } from "./open_file.ts";
+import { isMarkedUnfinished, requireFinished } from "./unfinished.ts";
+import { Upload } from "./upload.ts";
+
+/** Shorter files are worth their place in the page cache. */
+const STREAMED_BYTES_MIN = 64 * 1024 * 1024;
+
+const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
+
+export type Opened = { readonly handle: number; readonly flags: number };
+type Mode = ReturnType<typeof modeOf>;
+type Shared = { readonly file: OpenFile; readonly handles: Set<Handle> };
+
+function modeOf(flags: number) {
+  const access = flags & OPEN_MODE.ACCESS_MASK;
+  const truncates = (flags & OPEN_MODE.TRUNCATE) !== 0;
+  return {
+    reads: access !== OPEN_MODE.WRITE_ONLY,
+    writes: access !== OPEN_MODE.READ_ONLY || truncates,
+    truncates,
+    appends: (flags & OPEN_MODE.APPEND) !== 0,
+  };
+}
+
+export class OpenFiles {
+  readonly locks: Locks;
+  readonly #parts: OpenFileParts;
+  readonly #view: View;
+  readonly #external: ExternalWrites;
+  readonly #byNode = new TransientMap<number, Shared>();
+  readonly #handles = new TransientMap<number, Handle>();
+  /** Truncations that the previous process may have made, by their requests. */
+  readonly #interrupted = new Set<number>();
+  #lastHandle = 0;
+
+  constructor(
+    parts: Omit<OpenFileParts, "onLost">,
+    external: ExternalWrites,
+    onLost: (path: string, error: unknown) => void,
+  ) {
+    this.#parts = {
+      onLost: ({ node }, error, isFinal) => {
+        for (const handle of this.#handlesOf(node))
+          if (handle.change !== "none") {
+            handle.failure = { error, isFinal };
+            parts.recorder.touch("handles", handle.number);
+          }
+        // The store has a file of that name, which the program's cleanup would remove.
+        if (error.code === "EEXIST") external.protect(node.path);
+        onLost(node.path, error.cause ?? error);
+      },
+      ...parts,
+    };
+    this.#view = parts.view;
+    this.#external = external;
+    this.locks = new Locks(parts.view.cluster, parts.recorder);
+    parts.recorder.register(
+      "files",
+      sourceOf(this.#byNode, ({ file }) => file.save()),
+    );
+    parts.recorder.register("handles", sourceOf(this.#handles, rowOfHandle));
+  }
+
+  /** @param resumeSession is called once the files are back whose blocks the session keeps */
+  async restore(
+    { files, handles, locks }: SavedState,
+    resumeSession: () => Promise<(id: bigint) => Session>,
+  ): Promise<void> {
+    const sharedOf = (node: number) => this.#byNode.get(node) as Shared;
+    for (const [id, { status }] of files.rows)
+      this.#fileOf(this.#view.nodes.get(id), status).node.openCount += 1; // until it is resumed
+    this.#lastHandle = handles.lastKey;
+    this.#parts.recorder.touch("handles", handles.lastKey);
+    for (const [number, row] of handles.rows) {
+      const { file } = sharedOf(row.node);
+      file.node.openCount += 1;
+      if (row.request !== undefined) this.#interrupted.add(row.request);
+      const isReleased = row.isReleased || row.request !== undefined;
+      this.#register(await handleOfRow(number, file, { ...row, isReleased }));
+    }
+    for (const [id, row] of files.rows) await sharedOf(id).file.restore(row);
+    await this.#parts.spool.sweep();
+    this.locks.restore(locks, this.#handles, await resumeSession());
+  }
+
+  /** Continues what the previous process had begun. */
+  async resume(): Promise<void> {
+    const files = [...this.#byNode.values()].map(({ file }) => file);
+    const released = [...this.#handles.values()].filter(({ isReleased }) => isReleased);
+    await Promise.all([
+      ...files.map((file) => file.resume().finally(() => this.#leave(file.node))),
+      ...released.map((handle) => this.#release(handle)),
+    ]);
+  }
+
+  /** See `OpenFile.suspend`. */
+  suspend(): Promise<(() => void)[]> {
+    return Promise.all([...this.#byNode.values()].map(({ file }) => file.suspend()));
+  }
+
+  #register(handle: Handle): void {
+    this.#byNode.get(handle.file.node.id)?.handles.add(handle);
+    this.#handles.set(handle.number, handle);
+    this.#parts.recorder.touch("handles", handle.number);
+  }
+
+  #setChange(handle: Handle, change: Handle["change"]): void {
+    if (handle.change !== change) this.#parts.recorder.touch("handles", handle.number);
+    handle.change = change;
+  }
+
+  /** The versions that are open. */
+  statuses(): FileStatus[] {
+    return [...this.#byNode.values()].map(({ file }) => file.status);
+  }
+
+  get(handle: number): Handle {
+    const found = this.#handles.get(handle);
+    if (found === undefined || found.isReleased) throw new FuseError("EBADF");
+    return found;
+  }
+
+  hasLostWrites(node: Node): boolean {
+    return node.open !== null && this.#handlesOf(node).some(hasLostWrites);
+  }
+
+  /** The kernel answers a read behind the end from the length alone. @throws FuseError EIO */
+  checkLength(number: number | undefined): void {
+    const handle = number === undefined ? undefined : this.#handles.get(number);
+    if (handle !== undefined && hasLostWrites(handle)) reportFailure(handle);
+  }
+
+  #handlesOf(node: Node): Handle[] {
+    return [...(this.#byNode.get(node.id)?.handles ?? [])];
+  }
+
+  async open(actor: Actor, node: Node, flags: number): Promise<Opened> {
+    const mode = modeOf(flags);
+    node.openCount += 1;
+    try {
+      const file = await this.#currentFile(actor, node, mode);
+      if (!mode.writes && file.lengthBytes === 0) requireFinished(file.status);
+      if (mode.reads && !mode.truncates) this.#external.noteRead(file.status);
+      // Nobody waits for this open, and its truncation would hit what has been written since.
+      if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
+      return await this.#addHandle(actor, file, mode, null);
+    } catch (error) {
+      await this.#leave(node);
+      throw error;
+    }
+  }
+
+  /** The file with all that any host has committed so far. */
+  async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
+    const open = this.#byNode.get(node.id)?.file;
+    if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
+    if (open?.deferred !== undefined) await open.sendDeferred();
+    let isOvertaken = false;
+    const find = async () => {
+      const askedAt = this.#view.nodes.tick();
+      const status = await this.#permitted(actor, node, mode);
+      if (status.type !== node.type) throw new FuseError("ESTALE");
+      const file = this.#fileOf(node, status);
+      // The next lookup gives the new version a node of its own.
+      if (!file.observe(status, askedAt) && !actor.isRetry) throw new FuseError("ESTALE");
+      isOvertaken = status.isCompleted && !file.status.isCompleted && file.lengthBytes === 0;
+      return file;
+    };
+    const file = await (open?.inTurn(find) ?? find());
+    // Others have written the file that a program here has only created.
+    if (isOvertaken) await file.commit();
+    if (!mode.writes && node.pagesVersion !== versionOf(file.status))
+      await this.#prefetch(actor, file);
+    return file;
+  }
+
+  async #permitted(
+    actor: Actor,
+    node: Node,
+    { reads, writes, truncates, appends }: Mode,
+  ): Promise<FileStatus> {
+    if (writes) {
+      const accessBits = WRITE | (reads ? READ : 0);
+      const status = await this.#view.confirm(actor, node, { accessBits, ...SYNCED });
+      if (truncates || !(reads || appends)) this.#external.checkVersion(status);
+      return status;
+    }
+    // An empty file may have grown in its store, and a large one is worth fresh block locations.
+    const cached = await this.#view.current(actor, node, READ);
+    if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= SMALL_FILE_BYTES)
+      return cached;
+    return this.#view.confirm(actor, node, { accessBits: READ });
+  }
+
+  /** Reading shows when the store has another version. Before the first byte, that is no error. */
+  async #prefetch({ identity, isRetry }: Actor, file: OpenFile): Promise<void> {
+    const { node, status } = file;
+    if (node.openCount > 1 || !status.isPersisted) return;
+    const client = await file.clientOf(identity);
+    client.files.prefetch(this.#view.noteRead(identity, node));
+    try {
+      await file.readerOf(client).prefetch();
+      if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0)
+        await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
+    } catch {
+      const now = await this.#view.refresh(identity, node);
+      // A version that was written after a rename has never had the name that is being opened.
+      if (now === null || (now.status.path !== status.path && !isRetry))
+        throw new FuseError("ESTALE");
+      if (node.openCount === 1) file.adopt(now.status, now.askedAt);
+    }
+  }
+
+  #fileOf(node: Node, status: FileStatus): OpenFile {
+    const shared = this.#byNode.get(node.id) ?? {
+      file: new OpenFile(this.#parts, node, status),
+      handles: new Set(),
+    };
+    this.#byNode.set(node.id, shared);
+    node.open = shared.file;
+    return shared.file;
+  }
+
+  async #addHandle(
+    { identity, pid }: Actor,
+    file: OpenFile,
+    mode: Mode,
+    created: Upload | null,
+  ): Promise<Opened> {
+    const { node } = file;
+    const { reads, truncates } = mode;
+    const writes = mode.writes || created !== null;
+    const change = truncates || created !== null ? "opened" : "none";
+    const client = await file.clientOf(identity);
+    const handle: Handle = {
+      number: ++this.#lastHandle,
+      file,
+      identity,
+      client,
+      pid,
+      reads,
+      writes,
+      change,
+      failure: null,
+      isDirect: mode.appends && !reads,
+      isReleased: false,
+    };
+    if (created !== null) file.created(handle, created, mode.appends);
+    else if (writes) file.noteLaterWriter();
+    if (truncates) await file.empty(handle);
+    this.#register(handle);
+    const version = versionOf(file.status);
+    if (node.lengthVersion !== version && created === null)
+      this.#parts.kernel.dropAttributes(node.id);
+    const keepsPages = node.pagesVersion === version;
+    node.pagesVersion = version;
+    const isLarge = file.status.lengthBytes >= STREAMED_BYTES_MIN;
+    const isStreamed = this.#parts.streams && isLarge && !writes;
+    const flags =
+      (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) |
+      (writes ? 0 : OPEN_FLAG.NO_FLUSH) |
+      (handle.isDirect || isStreamed ? OPEN_FLAG.DIRECT_IO : 0);
+    return { handle: handle.number, flags };
+  }
+
+  async create(
+    actor: Actor,
+    parent: Node,
+    request: OperationOf<"create">,
+  ): Promise<Opened & { readonly entry: Entry }> {
+    const view = this.#view;
+    const { name, mode, flags } = request;
+    await checkStorable(view, actor, parent, name);
+    const upload = await view.address
+      .byName(await view.announcing(actor, parent, name), [parent], (files) =>
+        Upload.begin(files, childPath(parent.path, name), { mode: mode & 0o7777 }),
+      )
+      .catch((error: unknown) => {
+        if (isRockpoolError(error, "ALREADY_EXISTS") && (flags & OPEN_MODE.EXCLUSIVE) === 0)
+          return null;
+        throw isRockpoolError(error, "ABORTED") ? new FuseError("ESTALE", error) : error;
+      });
+    view.changed(parent);
+    if (upload === null) return this.#openInstead(actor, parent, request);
+    if ((flags & OPEN_MODE.EXCLUSIVE) !== 0) view.acquired();
+    const known = { status: upload.status, ...view.asking(actor.identity) };
+    const node = view.nodeAt(parent, name, known);
+    node.openCount += 1;
+    const opened = await this.#addHandle(
+      actor,
+      this.#fileOf(node, known.status),
+      modeOf(flags),
+      upload,
+    );
+    return { entry: await view.entryOf(node, known), ...opened };
+  }
+
+  /** Another host has made the file since the kernel looked for it. */
+  async #openInstead(actor: Actor, parent: Node, { name, flags }: OperationOf<"create">) {
+    const view = this.#view;
+    const known = await answering(view.lookup(actor, parent, name), { NOT_FOUND: "ESTALE" });
+    if (known.status.type !== "file") throw new FuseError("ESTALE");
+    const node = view.nodeAt(parent, name, known);
+    try {
+      const opened = await this.open({ ...actor, isRetry: true, mayBeRetry: true }, node, flags);
+      return { entry: await view.entryOf(node, known), ...opened };
+    } catch (error) {
+      view.nodes.forget(node.id, 1);
+      throw error;
+    }
+  }
+
+  /** Copies the data before it returns its promise. */
+  async write(
+    { handle, offsetBytes, data, isAppended, isMapped }: OperationOf<"write">,
+    unique: number,
+  ): Promise<void> {
+    const writer = this.get(handle);
+    const { file } = writer;
+    reportFailure(writer);
+    if (!isMapped) this.#setChange(writer, "written");
+    // The kernel sends the pages of all mappings by one descriptor, which need not be theirs.
+    else
+      for (const one of this.#handlesOf(file.node))
+        if (one.reads && one.writes && one.change !== "written") this.#setChange(one, "mapped");
+    await file
+      .write(writer, offsetBytes, data, isAppended && !isMapped, unique)
+      .finally(() => reportFailure(writer));
+    if (writer.isDirect) await this.#dropPages(file.node);
+    // The masters clear these bits at the commit.
+    if (
+      (file.status.specialBits & (SETUID | SETGID)) !== 0 &&
+      writer.identity.uid !== 0 &&
+      file.status.isCompleted
+    ) {
+      await this.#commit(writer);
+      this.#parts.kernel.dropAttributes(file.node.id);
+    }
+  }
+
+  /** Before Linux 6.6, a direct write leaves the cached pages as they were. */
+  async #dropPages(node: Node): Promise<void> {
+    node.pagesVersion = "";
+    if (this.#handlesOf(node).some(({ reads }) => reads))
+      await this.#parts.kernel.dropPages(node.id);
+  }
+
+  async truncate(
+    actor: Actor,
+    node: Node,
+    lengthBytes: number,
+    given: number | null,
+  ): Promise<void> {
+    if (this.#interrupted.delete(-actor.unique)) throw new FuseError("EIO");
+    const number = given ?? (await this.open(actor, node, OPEN_MODE.WRITE_ONLY)).handle;
+    if (given === null) this.get(number).request = Math.abs(actor.unique);
+    try {
+      const handle = this.get(number);
+      reportFailure(handle);
+      this.#setChange(handle, "written");
+      await handle.file.truncate(handle, lengthBytes);
+      if (given === null) await this.#commit(handle);
+    } finally {
+      if (given === null) {
+        node.pagesVersion = ""; // the kernel has not seen this open
+        await this.release(number);
+      }
+    }
+  }
+
+  /** The cluster reserves no space, so only the length changes. */
+  async allocate({ handle: number, endBytes, mode }: OperationOf<"allocate">): Promise<void> {
+    const handle = this.get(number);
+    reportFailure(handle);
+    if (mode === ALLOCATE_KEEP_SIZE) return;
+    // Programs do without after this error, and a file beyond the spool's size can be streamed.
+    if (mode !== 0 || endBytes - handle.file.lengthBytes > this.#parts.spool.limitBytes)
+      throw new FuseError("EOPNOTSUPP");
+    this.#setChange(handle, "written");
+    await handle.file.allocate(handle, endBytes).finally(() => reportFailure(handle));
+  }
+
+  /**
+   * The kernel flushes at each close of any copy of a descriptor. A shell closes one before its
+   * command writes, and each child closes those that it has inherited. Neither commits, as long as
+   * the opener's own close is still to come.
+   */
+  async flush({ handle: number, lockOwner }: OperationOf<"flush">, pid: number): Promise<void> {
+    const handle = this.get(number);
+    const { file, change } = handle;
+    await this.locks.flush(handle, lockOwner);
+    if (change === "none") return reportFailure(handle);
+    const isOwn = change !== "opened" && isSameProcess(handle.pid, pid);
+    if (!isOwn && !file.isUnfinished && writesFile(handle.pid, file.node.inode)) return;
+    await this.#commit(handle);
+    if (file.awaitsStore) await this.#persist(handle);
+  }
+
+  async #commit(handle: Handle): Promise<void> {
+    try {
+      await handle.file.commit({ isMidway: true });
+    } finally {
+      // Another thread may have written meanwhile.
+      if (handle.file.isSettled) this.#setChange(handle, "none");
+      reportFailure(handle);
+    }
+  }
+
+  /** Commits the file, and waits until it is durable, whichever descriptor has written it. */
+  async fsync(number: number): Promise<void> {
+    const handle = this.get(number);
+    await handle.file.commit();
+    reportFailure(handle);
+    // A descriptor that has written nothing syncs the writes of others.
+    if (!handle.writes && this.hasLostWrites(handle.file.node)) throw new FuseError("EIO");
+    await this.#persist(handle);
+  }
+
+  async #persist({ file, identity }: Handle): Promise<void> {
+    file.awaitsStore = false;
+    // A version that has replaced the committed one may contain its bytes.
+    for (let { id } = file.status; !file.isRemoved; ) {
+      const now = await answering(this.#view.refresh(identity, file.node, PERSISTED), {
+        FAILED_PRECONDITION: "EIO",
+      });
+      if (now !== null) file.observe(now.status, now.askedAt);
+      if (now?.status.persistence !== "TO_BE_PERSISTED" || now.status.id === id) return;
+      id = now.status.id;
+    }
+  }
+
+  /** The last descriptor of an open is closed. No program waits for this. */
+  async release(number: number): Promise<void> {
+    await this.#release(this.get(number));
+  }
+
+  /** A signal has ended the open before its answer, so the kernel will not release it. */
+  async cancelOpen(number: number): Promise<void> {
+    const handle = this.get(number);
+    const changers = this.#handlesOf(handle.file.node).filter(({ change }) => change !== "none");
+    if (changers.length === 1 && changers[0] === handle) await handle.file.discardBlankDraft();
+    await this.#release(handle);
+  }
+
+  async #release(handle: Handle): Promise<void> {
+    const { file, number } = handle;
+    handle.isReleased = true;
+    this.#parts.recorder.touch("handles", number);
+    this.#byNode.get(file.node.id)?.handles.delete(handle);
+    try {
+      const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
+      await this.locks.release(handle);
+      await commit;
+    } finally {
+      this.#handles.delete(number);
+      this.#parts.recorder.touch("handles", number);
+      await this.#leave(file.node);
+    }
+  }
+
+  async #leave(node: Node): Promise<void> {
+    invariant(node.openCount > 0, "a file is closed as often as it is opened");
+    node.openCount -= 1;
+    if (node.openCount > 0) return;
+    invariant(this.#handlesOf(node).length === 0, "a closed file has no handles");
+    const file = this.#byNode.get(node.id)?.file;
+    this.#byNode.delete(node.id);
+    node.open = null;
+    this.#parts.recorder.touch("files", node.id);
+    this.#view.nodes.forget(node.id, 0);
+    await file?.close();
+  }
+
+  async commit(node: Node): Promise<void> {
+    await this.#byNode.get(node.id)?.file.commit();
+  }
+
+  /** See deferred_attributes.ts. Only for a caller whose own close is going to commit. */
+  async defer({ identity, pid }: Actor, node: Node, change: PosixAttributes): Promise<boolean> {
+    const own = this.#handlesOf(node).find(
+      (one) => one.change !== "none" && isSameProcess(one.pid, pid),
+    );
+    return own?.file.defer(identity, change) ?? false;
+  }
+
+  async sendDeferred(node: Node): Promise<void> {
+    if (node.open?.deferred !== undefined) await this.#byNode.get(node.id)?.file.sendDeferred();
+  }
+
+  /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
+  async beforeRename({ identity, pid }: Actor, node: Node): Promise<void> {
+    const isMidway = this.#handlesOf(node).some(
+      (one) => one.change !== "none" && !isSameProcess(one.pid, pid),
+    );
+    const file = this.#byNode.get(node.id)?.file;
+    if (file && (!isMidway || !file.status.isCompleted || file.isUnfinished)) await file.commit();
+    await this.requireFinished(identity, node);
+  }
+
+  /**
+   * Precedes a new name. Asks the masters only about a file that was last seen marked, or never.
+   */
+  async requireFinished(identity: Identity, node: Node): Promise<void> {
+    const seen = this.#view.lastKnown(node)?.status;
+    if (node.type !== "file" || (seen !== undefined && !isMarkedUnfinished(seen))) return;
+    const now = await this.#view.refresh(identity, node);
+    if (now !== null) requireFinished(now.status);
+  }
+
+  /** See `OpenFile.removing`. */
+  async removing(
+    { identity }: Actor,
+    node: Node | undefined,
+    removal: () => Promise<void>,
+  ): Promise<void> {
+    const file = node && this.#byNode.get(node.id)?.file;
+    if (file === undefined) return removal();
+    const reader = this.#handlesOf(file.node).find(({ reads }) => reads);
+    file.node.openCount += 1;
+    await file.removing(identity, reader, removal).finally(() => this.#leave(file.node));
+  }
+
+  /** The mount ends. Commits all files but those that programs are in the middle of rewriting. */
+  async close(): Promise<void> {
+    const end = async ({ file, handles }: Shared) => {
+      const isMidway = [...handles].some(
+        ({ change }) => change === "opened" || change === "written",
+      );
+      await (isMidway && !file.hasOnlyAppends ? file.abandon() : file.commit());
+    };
+    await Promise.allSettled([...this.#byNode.values()].map(end)); // failures are logged
+  }
+}

@@ -1,0 +1,438 @@
+/**
+ * Answers the kernel's requests from the cluster.
+ * @module
+ */
+
+import { randomBytes } from "node:crypto";
+import { constants } from "node:os";
+import { invariant } from "../../base/common/invariant.ts";
+import type { FileStatus } from "../../client/file_status.ts";
+import type { UserClients } from "../../client/user_clients.ts";
+import { lengthOfAll, Payload } from "../../data_plane/payload.ts";
+import { Cluster } from "./cluster.ts";
+import { hasLostWrites, reportFailure } from "./files/handle.ts";
+import { OpenFiles } from "./files/open_files.ts";
+import { ReadBudgets } from "./files/read_budget.ts";
+import type { Spool } from "./files/scratch.ts";
+import type { Accounts } from "./host/accounts.ts";
+import { Identities } from "./host/identities.ts";
+import {
+  attributesAnswer,
+  countAnswer,
+  createdAnswer,
+  type Entry,
+  entryAnswer,
+  headerOf,
+  initAnswer,
+  lockAnswer,
+  openedAnswer,
+  statisticsAnswer,
+  statusAnswer,
+} from "./kernel/answer.ts";
+import type { KernelCache } from "./kernel/device.ts";
+import { answering, FuseError, fuseErrorOf } from "./kernel/errno.ts";
+import { TRANSFER_BYTES_MAX } from "./kernel/protocol.ts";
+import type { FuseRequest, Operation, OperationOf } from "./kernel/request.ts";
+import type { Actor } from "./names/addressing.ts";
+import { Directories } from "./names/directories.ts";
+import { ExternalWrites } from "./names/external_writes.ts";
+import { type Node, Nodes } from "./names/nodes.ts";
+import { Retries } from "./names/retries.ts";
+import { type Known, View } from "./names/view.ts";
+import { Xattrs } from "./names/xattrs.ts";
+import { NO_RECORDER, ONLY, type Recorder, type SavedState, singleRow } from "./recovery/rows.ts";
+import { Space } from "./space.ts";
+import { Tree } from "./tree.ts";
+
+/** The header of an answer, and pieces of its body that are sent from where they are. */
+export type Answer = {
+  readonly header: Uint8Array;
+  /** The receiver releases them. */
+  readonly pieces?: readonly Payload[];
+  /** Releases the node or handle that it gives out, if the kernel no longer waits for it. */
+  readonly undo?: () => void;
+};
+/** A whole message, the pieces of a body, or plain success. */
+type Result = Answer | Uint8Array | readonly Payload[] | undefined;
+
+export type MountEvent =
+  /** Changes of a file have not reached the cluster. */
+  | { readonly kind: "writeLost"; readonly path: string; readonly error: unknown }
+  | { readonly kind: "sessionExpired"; readonly lostLockCount: number }
+  | { readonly kind: "requestFailed"; readonly operation: string; readonly error: unknown };
+
+export type MountParts = {
+  /** The mounted directory. */
+  readonly root: FileStatus;
+  readonly clients: UserClients;
+  /** The user that runs the mount. */
+  readonly ownUser: string;
+  /** All programs act as that user. */
+  readonly squashesUsers?: boolean;
+  /** Open directories are not followed out of the mounted one. */
+  readonly isConfined?: boolean;
+  readonly accounts: Accounts;
+  readonly spool: Spool;
+  readonly kernel: KernelCache;
+  /** How long names and attributes are cached. */
+  readonly validMs: number;
+  /** Other hosts see a slowly growing file after this time; default: 5 s. */
+  readonly commitIntervalMs?: number;
+  /** That also holds for a file that is being rewritten; default: no. */
+  readonly followsRewrites?: boolean;
+  readonly streams?: boolean;
+  /** The process's budget for buffers. */
+  readonly memoryBytes?: number;
+  /** Default: true. */
+  readonly retainsWriteThrough?: boolean;
+  /** Default: true. */
+  readonly inheritsHeaders?: boolean;
+  readonly session: { readonly label: string; readonly timeoutMs: number };
+  readonly onEvent: (event: MountEvent) => void;
+  /** For a mount that outlives its process. */
+  readonly recorder?: Recorder | undefined;
+};
+
+/** Failures that programs cause all the time. Others are worth a line in the log. */
+const EXPECTED = new Set([
+  ...["ENOENT", "EEXIST", "EACCES", "EPERM", "ENODATA", "ENOTEMPTY", "EXDEV", "ENOSYS"],
+  ...["EOPNOTSUPP", "EINTR", "ENAMETOOLONG", "ESTALE", "EBADF", "EBUSY", "ERANGE", "EINVAL"],
+  ...["ENOTCONN", "EAGAIN", "ENOTDIR"],
+]);
+
+/** Requests whose change the masters must recognize when the kernel resends them. */
+const CHANGES: ReadonlySet<Operation["kind"]> = new Set([
+  "create",
+  "makeDirectory",
+  "makeFile",
+  "makeSymbolicLink",
+  "link",
+  "unlink",
+  "removeDirectory",
+  "rename",
+  "setAttributes",
+]);
+
+/** How far the kernel may read ahead; it takes the least of this and its own limit. */
+const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
+
+export class MountedFiles {
+  readonly #view: View;
+  readonly #streams: boolean;
+  readonly #files: OpenFiles;
+  readonly #tree: Tree;
+  readonly #directories: Directories;
+  readonly #xattrs: Xattrs;
+  readonly #space: Space;
+  readonly #identities: Identities;
+  readonly #retries: Retries;
+  readonly #onEvent: MountParts["onEvent"];
+  /** Requests that wait for a lock. */
+  readonly #waits = new Map<number, AbortController>();
+  #isClosed = false;
+  /** Null for a mount that ends with its process. */
+  readonly #id: bigint | null;
+
+  private constructor(parts: MountParts, id: bigint | null) {
+    const { root, recorder = NO_RECORDER } = parts;
+    this.#id = id;
+    this.#retries = new Retries(recorder);
+    if (id !== null)
+      recorder.register(
+        "mount",
+        singleRow(() => ({ id, root, retries: this.#retries.save() })),
+      );
+    const { accounts, spool, kernel, onEvent, commitIntervalMs = 5000 } = parts;
+    const cluster: Cluster = new Cluster(
+      parts.clients,
+      parts.ownUser,
+      {
+        openFiles: () => this.#files.statuses(),
+        onExpired: () =>
+          onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
+        ...parts.session,
+      },
+      recorder,
+    );
+    const nodes = new Nodes(root, recorder);
+    const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
+    const external = new ExternalWrites(view);
+    this.#view = view;
+    this.#streams = parts.streams === true;
+    this.#files = new OpenFiles(
+      {
+        view,
+        spool,
+        kernel,
+        recorder,
+        commitIntervalMs,
+        readBudgets: new ReadBudgets(parts.memoryBytes),
+        streams: this.#streams,
+        followsRewrites: parts.followsRewrites === true,
+        retainsWriteThrough: parts.retainsWriteThrough !== false,
+        inheritsHeaders: parts.inheritsHeaders !== false,
+      },
+      external,
+      (path, error) => onEvent({ kind: "writeLost", path, error }),
+    );
+    this.#directories = new Directories(view, recorder);
+    this.#tree = new Tree(view, this.#files, this.#directories, external);
+    this.#xattrs = new Xattrs(view, (node) => this.#files.sendDeferred(node));
+    this.#space = new Space(cluster, parts.root.path);
+    this.#identities = new Identities(accounts, parts.squashesUsers ? parts.ownUser : null);
+    this.#onEvent = onEvent;
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
+  static async open(parts: MountParts): Promise<MountedFiles> {
+    const files = new MountedFiles(parts, parts.recorder ? randomBytes(8).readBigInt64LE() : null);
+    await files.#view.cluster.session();
+    return files;
+  }
+
+  /** Rebuilds the state of the previous process, also while no master answers. */
+  static async restore(parts: Omit<MountParts, "root">, saved: SavedState): Promise<MountedFiles> {
+    const [mount, sessionId] = [saved.mount.rows.get(ONLY), saved.session.rows.get(ONLY)];
+    invariant(mount !== undefined && sessionId !== undefined, "a log begins with a snapshot");
+    const files = new MountedFiles({ ...parts, root: mount.root }, mount.id);
+    files.#view.nodes.restore(saved.nodes, performance.now() + parts.validMs);
+    files.#retries.restore(mount.retries ?? []);
+    files.#directories.restore(saved);
+    await files.#files.restore(saved, () => files.#view.cluster.resume(sessionId));
+    return files;
+  }
+
+  /** Follows `restore`, once the kernel takes notifications, and before the first request. */
+  resume(): void {
+    this.#inBackground("resume", this.#files.resume());
+  }
+
+  /** Prepares the open files for a handover. @returns functions that undo it */
+  suspend(): Promise<(() => void)[]> {
+    return this.#files.suspend();
+  }
+
+  #inBackground(operation: string, work: Promise<void>): void {
+    work.catch((error: unknown) => this.#onEvent({ kind: "requestFailed", operation, error }));
+  }
+
+  /**
+   * Never rejects. The data of a write is copied before it returns the promise.
+   * @returns null for requests that have no answer
+   */
+  async answer(request: FuseRequest): Promise<Answer | null> {
+    const { unique, operation } = request;
+    if (operation.kind === "forget") {
+      for (const { node, count } of operation.nodes) this.#view.nodes.forget(node, count);
+      return null;
+    }
+    try {
+      // The kernel says the same when the process of a mount is gone.
+      if (this.#isClosed) throw new FuseError("ENOTCONN");
+      const result = (await this.#answer(request)) ?? [];
+      if (result instanceof Uint8Array) return { header: result };
+      if ("header" in result) return result;
+      return { header: headerOf(unique, lengthOfAll(result)), pieces: result };
+    } catch (error) {
+      const { code, errno, cause } = fuseErrorOf(error);
+      if (!EXPECTED.has(code))
+        this.#onEvent({ kind: "requestFailed", operation: operation.kind, error: cause ?? error });
+      return { header: statusAnswer(unique, errno) };
+    }
+  }
+
+  pathOf(node: number): string | undefined {
+    return this.#view.nodes.pathOf(node);
+  }
+
+  /** A signal has come for the program that waits for a request. */
+  interrupt(unique: number): void {
+    this.#waits.get(unique)?.abort();
+  }
+
+  async #answer(request: FuseRequest): Promise<Result> {
+    const { unique, operation } = request;
+    const files = this.#files;
+    switch (operation.kind) {
+      case "init":
+        return initAnswer(
+          unique,
+          Math.max(operation.readaheadBytes, READAHEAD_BYTES),
+          this.#streams,
+        );
+      case "read": {
+        const handle = files.get(operation.handle);
+        if (hasLostWrites(handle)) reportFailure(handle);
+        return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
+      }
+      case "write":
+        await files.write(operation, unique);
+        return countAnswer(unique, operation.data.length);
+      case "allocate":
+        return void (await files.allocate(operation));
+      case "flush":
+        return void (await files.flush(operation, request.pid));
+      case "fsync":
+        return void (await files.fsync(operation.handle));
+      case "release":
+        return void (await files.release(operation.handle));
+      case "testLock":
+        return lockAnswer(
+          unique,
+          await files.locks.test(files.get(operation.handle), operation.lock),
+        );
+      case "setLock":
+        return void (await this.#setLock(unique, operation));
+      case "releaseDirectory":
+        return void this.#directories.release(operation.handle);
+      case "unknown":
+        // Python sends an ioctl with each open, and an error costs more than that open.
+        return statusAnswer(unique, constants.errno.ENOSYS);
+      case "destroy":
+      case "syncDirectory":
+        return undefined;
+      default:
+        return this.#answerAsCaller(request);
+    }
+  }
+
+  async #setLock(unique: number, { handle, lock, waits }: OperationOf<"setLock">): Promise<void> {
+    const wait = waits ? new AbortController() : null;
+    if (wait !== null) this.#waits.set(unique, wait);
+    try {
+      const set = this.#files.locks.set(this.#files.get(handle), lock, wait?.signal ?? null);
+      await answering(set, { RESOURCE_EXHAUSTED: "ENOLCK" });
+    } finally {
+      this.#waits.delete(unique);
+    }
+  }
+
+  async #answerAsCaller(request: FuseRequest): Promise<Result> {
+    const node = this.#view.nodes.get(request.node);
+    const identity = await this.#identities.of(request);
+    // A resent change may have moved its own nodes.
+    const isResent = request.unique < 0;
+    const actor = {
+      identity,
+      pid: request.pid,
+      unique: request.unique,
+      isRetry: isResent || this.#retries.isRetry(request),
+      mayBeRetry: isResent || this.#retries.mayBeRetry(request),
+      operationId: this.#operationIdOf(request),
+    };
+    try {
+      const result = await this.#answerAbout(actor, node, request);
+      this.#retries.answered(request, node.name, null);
+      return result;
+    } catch (cause) {
+      const error = fuseErrorOf(cause);
+      this.#retries.answered(request, node.name, error.code);
+      throw error;
+    }
+  }
+
+  #operationIdOf({ unique, operation }: FuseRequest): Actor["operationId"] {
+    if (this.#id === null || !CHANGES.has(operation.kind)) return undefined;
+    return { mostSignificantBits: this.#id, leastSignificantBits: BigInt(Math.abs(unique)) };
+  }
+
+  #entry(unique: number, entry: Entry): Answer {
+    return {
+      header: entryAnswer(unique, entry),
+      undo: () => this.#view.nodes.forget(entry.node, 1),
+    };
+  }
+
+  async #answerAbout(
+    actor: Actor,
+    node: Node,
+    { unique, operation }: FuseRequest,
+  ): Promise<Result> {
+    const tree = this.#tree;
+    switch (operation.kind) {
+      case "lookup":
+        return this.#entry(unique, await tree.lookup(actor, node, operation.name));
+      case "getAttributes":
+        this.#files.checkLength(operation.handle);
+        return this.#attributes(unique, node, await this.#view.recent(actor, node));
+      case "setAttributes":
+        return this.#attributes(unique, node, await tree.setAttributes(actor, node, operation));
+      case "makeDirectory":
+        return this.#entry(unique, await tree.makeDirectory(actor, node, operation));
+      case "makeFile":
+        return this.#entry(unique, await tree.makeFile(actor, node, operation));
+      case "makeSymbolicLink":
+        return this.#entry(unique, await tree.makeSymbolicLink(actor, node, operation));
+      case "link":
+        return this.#entry(unique, await tree.link(actor, node, operation));
+      case "readSymbolicLink":
+        return [Payload.of(await tree.readSymbolicLink(actor, node))];
+      case "unlink":
+      case "removeDirectory":
+        return void (await tree.remove(actor, node, operation));
+      case "rename":
+        return void (await tree.rename(actor, node, operation));
+      case "access":
+        return void (await tree.access(actor, node, operation.bits));
+      case "open": {
+        const { handle, flags } = await this.#files.open(actor, node, operation.flags);
+        const undo = () => this.#inBackground("open", this.#files.cancelOpen(handle));
+        return { header: openedAnswer(unique, handle, flags), undo };
+      }
+      case "create": {
+        const { entry, handle, flags } = await this.#files.create(actor, node, operation);
+        const undo = () => {
+          this.#view.nodes.forget(entry.node, 1);
+          this.#inBackground("create", this.#files.cancelOpen(handle));
+        };
+        return { header: createdAnswer(unique, entry, handle, flags), undo };
+      }
+      case "openDirectory": {
+        const handle = await this.#directories.open(actor, node);
+        return {
+          header: openedAnswer(unique, handle, 0),
+          undo: () => this.#directories.release(handle),
+        };
+      }
+      case "readDirectory":
+        return this.#directories.read(actor, unique, operation);
+      case "statistics":
+        return statisticsAnswer(unique, await this.#space.statistics(actor.identity));
+      case "listXattr":
+        return sized(unique, await this.#xattrs.list(actor, node), operation.lengthBytes);
+      case "getXattr":
+        return sized(
+          unique,
+          await this.#xattrs.get(actor, node, operation.name),
+          operation.lengthBytes,
+        );
+      case "setXattr":
+        return void (await this.#xattrs.set(actor, node, operation));
+      case "removeXattr":
+        return void (await this.#xattrs.remove(actor, node, operation.name));
+      default:
+        throw new FuseError("ENOSYS"); // the kernel does without, and does not ask again
+    }
+  }
+
+  async #attributes(unique: number, node: Node, known: Known): Promise<Uint8Array> {
+    const { attributes, attributesValidMs } = await this.#view.attributesOf(node, known);
+    const validMs = this.#files.hasLostWrites(node) ? 0 : attributesValidMs;
+    return attributesAnswer(unique, attributes, validMs);
+  }
+
+  /** Refuses further requests, ends all opens (see `OpenFiles.close`), and releases all locks. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const wait of this.#waits.values()) wait.abort();
+    await this.#files.close();
+    await this.#view.cluster.close();
+  }
+}
+
+/** The answer to a question for text of at most some bytes, or, with 0, for its length. */
+function sized(unique: number, value: Uint8Array, lengthBytes: number): Result {
+  if (lengthBytes === 0) return countAnswer(unique, value.length);
+  if (value.length > lengthBytes) throw new FuseError("ERANGE");
+  return [Payload.of(value)];
+}

@@ -1,0 +1,80 @@
+/**
+ * The figures of `df`: those of the mounted directory's under store, or of the quota that leaves
+ * the least space, if that is less. The cache limits only files that are never persisted.
+ * @module
+ */
+
+import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Identity } from "./host/identities.ts";
+import type { Statistics } from "./kernel/answer.ts";
+
+const STATISTICS_MS = 5000;
+/** Shown for a store without a size, such as a bucket: 1 PiB. */
+const UNLIMITED_BYTES = 2 ** 50;
+
+export class Space {
+  readonly #cluster: Cluster;
+  readonly #path: string;
+  #statistics: { readonly value: Promise<Statistics>; readonly askedMs: number } | null = null;
+
+  constructor(cluster: Cluster, path: string) {
+    this.#cluster = cluster;
+    this.#path = path;
+  }
+
+  statistics(identity: Identity): Promise<Statistics> {
+    const nowMs = performance.now();
+    if (this.#statistics === null || nowMs - this.#statistics.askedMs > STATISTICS_MS) {
+      const value = this.#cluster.as(identity, async (files) =>
+        this.#withinQuotas(files, await this.#measure(files)),
+      );
+      value.catch(() => {
+        this.#statistics = null;
+      });
+      this.#statistics = { value, askedMs: nowMs };
+    }
+    return this.#statistics.value;
+  }
+
+  async #withinQuotas(files: FileSystem, whole: Statistics): Promise<Statistics> {
+    const { quotas } = await files.quotas.at(this.#path).catch((error: unknown) => {
+      // Some users may not see the directory.
+      if (isRockpoolError(error)) return { quotas: [] };
+      throw error;
+    });
+    const ofFolders = quotas.filter((one) => one.path !== undefined);
+    return ofFolders.reduce((least, { bytesMax, bytes }) => {
+      const freeBytes = Math.max(0, (bytesMax ?? Infinity) - bytes);
+      if (freeBytes >= least.freeBytes) return least;
+      return { capacityBytes: bytes + freeBytes, freeBytes, unusedBytes: freeBytes };
+    }, whole);
+  }
+
+  async #measure(files: FileSystem): Promise<Statistics> {
+    const root = `${this.#path}/`;
+    const [store] = (await mountTable(files))
+      .filter(({ path }) => root.startsWith(path === "/" ? path : `${path}/`))
+      .sort((a, b) => b.path.length - a.path.length);
+    if (store !== undefined && store.ufsCapacityBytes > 0) {
+      const { ufsCapacityBytes: capacityBytes, ufsUsedBytes, ufsFreeBytes } = store;
+      const unusedBytes = Math.max(0, capacityBytes - Math.max(0, ufsUsedBytes));
+      return {
+        capacityBytes,
+        unusedBytes,
+        freeBytes: ufsFreeBytes < 0 ? unusedBytes : ufsFreeBytes,
+      };
+    }
+    const isCacheOnly = (await files.writeTypeAt(this.#path)) === "MUST_CACHE";
+    const capacityBytes = isCacheOnly
+      ? (await files.workers()).reduce((sum, worker) => sum + worker.capacityBytes, 0)
+      : UNLIMITED_BYTES;
+    return { capacityBytes, freeBytes: capacityBytes, unusedBytes: capacityBytes };
+  }
+}
+
+/** Empty for users who may not see it. */
+async function mountTable(files: FileSystem) {
+  return (await files.getMountTable().catch(ignoring("PERMISSION_DENIED"))) ?? [];
+}

@@ -1,0 +1,253 @@
+/**
+ * Changes of names and attributes. Each is one call to the masters, which apply the rules of POSIX.
+ * @module
+ */
+
+import { hasReason, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import type { FileType } from "../../base/common/posix.ts";
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { Deferrals } from "./files/deferred_attributes.ts";
+import type { OpenFiles } from "./files/open_files.ts";
+import type { Entry } from "./kernel/answer.ts";
+import { answering, FuseError } from "./kernel/errno.ts";
+import { FILE_TYPE, FILE_TYPE_MASK, RENAME_FLAG } from "./kernel/protocol.ts";
+import type { OperationOf } from "./kernel/request.ts";
+import { type Actor, childPath, type PathCall } from "./names/addressing.ts";
+import type { Directories } from "./names/directories.ts";
+import type { ExternalWrites } from "./names/external_writes.ts";
+import type { Node } from "./names/nodes.ts";
+import { checkStorable } from "./names/storable_names.ts";
+import { type Known, type View, WRITE } from "./names/view.ts";
+
+const TYPES = Object.keys(FILE_TYPE) as FileType[];
+const NO_SUCH_NAME = new RockpoolError("NOT_FOUND", "The directory has no such name");
+
+/**
+ * The nodes that the names of a removal or rename must still lead to. In a retry the kernel has
+ * just looked them up, and what has taken a name since is as good.
+ */
+function expected({ isRetry }: Actor, ...nodes: readonly (Node | undefined)[]): Node[] {
+  return isRetry ? [] : nodes.filter((node) => node !== undefined);
+}
+
+export class Tree {
+  readonly #view: View;
+  readonly #files: OpenFiles;
+  readonly #directories: Directories;
+  readonly #deferrals = new Deferrals();
+  readonly #external: ExternalWrites;
+
+  constructor(view: View, files: OpenFiles, directories: Directories, external: ExternalWrites) {
+    this.#view = view;
+    this.#files = files;
+    this.#directories = directories;
+    this.#external = external;
+  }
+
+  async lookup(actor: Actor, parent: Node, name: string): Promise<Entry> {
+    const view = this.#view;
+    const known =
+      (await view.leased(actor, parent, name)) ?? (await this.#find(actor, parent, name));
+    const node = known.status.isDirectory ? view.nodes.find(known.status) : undefined;
+    if (node !== undefined && node.path !== known.status.path) view.retries.noteMoved(actor);
+    if (node !== undefined && view.mayBeRenamedTo(node, parent, name)) this.#separate(actor, node);
+    return view.entryOf(view.nodeAt(parent, name, known), known);
+  }
+
+  /**
+   * The lookup may be that of a rename's target, which the kernel would take for the source itself,
+   * and report as done without a request. ESTALE has it look both names up again. Since it does so
+   * only once, a call that may be repeated already gets a new node instead.
+   */
+  #separate(actor: Actor, directory: Node): void {
+    if (!actor.mayBeRetry) this.#view.retries.refuseMoved(actor);
+    if (!actor.isRetry) this.#view.nodes.retire(directory);
+  }
+
+  async #find(actor: Actor, parent: Node, name: string): Promise<Known> {
+    const view = this.#view;
+    try {
+      if (await view.lacks(actor, parent, name)) throw NO_SUCH_NAME;
+      return await view.lookup(actor, parent, name);
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
+      throw error;
+    }
+  }
+
+  /** @param others further nodes whose paths `make` uses */
+  async #make(
+    actor: Actor,
+    parent: Node,
+    name: string,
+    make: PathCall<FileStatus>,
+    ...others: readonly Node[]
+  ): Promise<Entry> {
+    const view = this.#view;
+    await checkStorable(view, actor, parent, name);
+    const maker = await view.announcing(actor, parent, name);
+    const status = await view.address.byName(maker, [parent, ...others], (files) =>
+      make(files, childPath(parent.path, name)),
+    );
+    view.changed(parent);
+    view.acquired();
+    const known = { status, ...view.asking(actor.identity) };
+    return view.entryOf(view.nodeAt(parent, name, known), known);
+  }
+
+  makeDirectory(actor: Actor, parent: Node, { name, mode }: OperationOf<"makeDirectory">) {
+    return this.#make(actor, parent, name, async (files, path) => {
+      const cachesAbsence = await files.cachesAbsenceAt(path);
+      const status = await files.posix.mkdir(path, { mode: mode & 0o7777 });
+      if (cachesAbsence) this.#view.noteCreated(actor, path);
+      return status;
+    });
+  }
+
+  makeFile(actor: Actor, parent: Node, { name, mode: bits, device }: OperationOf<"makeFile">) {
+    const type = TYPES.find((one) => FILE_TYPE[one] === (bits & FILE_TYPE_MASK)) ?? "file";
+    const mode = bits & 0o7777;
+    return this.#make(actor, parent, name, async (files, path) => {
+      if (type === "directory" || type === "symlink") throw new FuseError("EINVAL");
+      if (type !== "file") return files.posix.mknod(path, { type, mode, device });
+      await files.writeFile(path, "", { isRecursive: false, mode });
+      return files.getStatus(path);
+    });
+  }
+
+  makeSymbolicLink(actor: Actor, parent: Node, { name, target }: OperationOf<"makeSymbolicLink">) {
+    return this.#make(actor, parent, name, (files, path) => files.posix.symlink(target, path));
+  }
+
+  async link(actor: Actor, parent: Node, { name, existingNode }: OperationOf<"link">) {
+    const existing = this.#view.nodes.get(existingNode);
+    this.#view.retries.confirmAncestors(actor, existing.parent);
+    await this.#files.commit(existing);
+    await this.#files.requireFinished(actor.identity, existing);
+    return this.#make(
+      actor,
+      parent,
+      name,
+      (files, path) => files.posix.link(existing.path, path),
+      existing,
+    );
+  }
+
+  /** Like an open, it sees a link that another host has replaced. */
+  async readSymbolicLink(actor: Actor, node: Node): Promise<Uint8Array> {
+    const { linkTarget } =
+      (await this.#view.current(actor, node, 0)) ?? (await this.#view.confirm(actor, node, {}));
+    if (linkTarget === null) throw new FuseError("EINVAL");
+    return linkTarget;
+  }
+
+  async remove(
+    actor: Actor,
+    parent: Node,
+    { kind, name }: OperationOf<"unlink" | "removeDirectory">,
+  ): Promise<void> {
+    const node = this.#view.nodes.child(parent, name);
+    const path = () => childPath(parent.path, name);
+    const ifUnchanged = await this.#external.checkName(actor, path(), node);
+    const remove = () =>
+      this.#view.address.byName(actor, [parent, ...expected(actor, node)], (files) =>
+        files.delete(path(), { ifUnchanged, waitsForStore: true }),
+      );
+    await answering(this.#files.removing(actor, node, remove), {
+      FAILED_PRECONDITION: kind === "unlink" ? "EBUSY" : "ENOTEMPTY",
+      ABORTED: "ESTALE",
+    });
+    this.#view.nodes.unlink(parent, name);
+    this.#changed(parent, node);
+  }
+
+  async rename(
+    actor: Actor,
+    parent: Node,
+    { name, toNode, toName, flags }: OperationOf<"rename">,
+  ): Promise<void> {
+    if ((flags & ~RENAME_FLAG.NO_REPLACE) !== 0) throw new FuseError("EINVAL");
+    this.#view.retries.confirmAncestors(actor, parent);
+    const { nodes, address } = this.#view;
+    const toParent = nodes.get(toNode);
+    const node = nodes.child(parent, name);
+    const replaced = nodes.child(toParent, toName);
+    const to = () => childPath(toParent.path, toName);
+    await checkStorable(this.#view, actor, toParent, toName);
+    // POSIX asks for this since ".." changes. Other clients do not need it.
+    if (node?.type === "directory" && toParent !== parent) await this.access(actor, node, WRITE);
+    const ifUnchanged = await this.#external.checkName(actor, to(), replaced);
+    if (node !== undefined) await this.#files.beforeRename(actor, node);
+    const options = {
+      isOverwrite: flags === 0,
+      replacesEmptyDirectory: flags === 0,
+      ifUnchanged,
+      waitsForStore: true,
+    };
+    const rename = (files: FileSystem) => files.rename(childPath(parent.path, name), to(), options);
+    const guarded = [parent, toParent, ...expected(actor, node, replaced)];
+    const mover = await this.#view.announcing(actor, toParent, toName);
+    const move = () =>
+      address.byName(mover, guarded, rename).catch((error: unknown) => {
+        if (hasReason(error, "CROSS_MOUNT") && node !== undefined)
+          this.#directories.syncAtOpen(node);
+        throw error;
+      });
+    const moving = this.#view.renaming(node, this.#files.removing(actor, replaced, move));
+    await answering(moving, { ABORTED: "ESTALE" });
+    nodes.unlink(toParent, toName);
+    parent.children.delete(name);
+    if (node !== undefined) nodes.name(node, toParent, toName);
+    this.#changed(parent, toParent, node, replaced);
+  }
+
+  #changed(...nodes: readonly (Node | undefined)[]): void {
+    for (const node of nodes) if (node !== undefined) this.#view.changed(node);
+  }
+
+  async setAttributes(
+    actor: Actor,
+    node: Node,
+    { change, handle }: OperationOf<"setAttributes">,
+  ): Promise<Known> {
+    const view = this.#view;
+    const { mode, uid, gid, sizeBytes } = change;
+    if (sizeBytes !== undefined) await this.#files.truncate(actor, node, sizeBytes, handle);
+    const attributes = {
+      mode: mode === undefined ? undefined : mode & 0o7777,
+      owner: uid === undefined ? undefined : await view.accounts.users.nameOf(uid),
+      group: gid === undefined ? undefined : await view.accounts.groups.nameOf(gid),
+      atime: change.accessed,
+      mtime: sizeBytes === undefined ? change.modified : undefined, // else the commit sets it
+    };
+    const isEmpty = Object.values(attributes).every((value) => value === undefined);
+    if (isEmpty || node.open?.isRemoved === true) return view.recent(actor, node);
+    const created = node.open?.status.isCompleted === false ? node.open.status : null;
+    const mayDefer =
+      created !== null && this.#deferrals.allows(actor.identity, created, attributes);
+    if (mayDefer && (await this.#files.defer(actor, node, attributes)))
+      return view.recent(actor, node);
+    await this.#files.sendDeferred(node);
+    // A later commit would overwrite the time, and clear setuid and setgid.
+    if (attributes.mtime !== undefined || ((mode ?? 0) & 0o6000) !== 0)
+      await this.#files.commit(node);
+    const asked = view.asking(actor.identity);
+    const status = await view.address.byEither(actor, node, (files, path) =>
+      files.posix.setAttributes(path, attributes),
+    );
+    if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
+    node.open?.observe(status, asked.askedAt);
+    view.changed(node);
+    return view.learn(node, { status, isOfChange: true, ...view.asking(actor.identity) });
+  }
+
+  /** @throws FuseError EACCES */
+  async access(actor: Actor, node: Node, accessBits: number): Promise<void> {
+    await this.#files.sendDeferred(node);
+    if ((await this.#view.current(actor, node, accessBits)) !== null) return;
+    await this.#view.address.byEither(actor, node, (files, path) =>
+      files.getStatus(path, accessBits === 0 ? {} : { accessBits }),
+    );
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Protections that a write may ask for. One that cannot be given is never claimed: the gateway
+ * warns of it, or in strict mode refuses the write. A write fails if its KMS key cannot be passed
+ * on to its bucket, or if the bucket refuses or replaces it.
+ *
+ * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
+ * ACLs that are accepted leave the default mode.
+ *
+ * On a directory key, `private` sets no mode. In S3 it covers only the empty marker,
+ * while a mode would close all keys below it. GetObjectAcl shows that the marker is readable.
+ * @module
+ */
+import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import { invalidArgument, S3Error } from "./errors.ts";
+import { isDirectoryKey } from "./names.ts";
+import type { S3Request } from "./request.ts";
+
+const CANNED_ACLS = ["private", "public-read", "public-read-write", "bucket-owner-full-control"];
+/** These admit one more party to a private object, which no file mode expresses. */
+const GRANTING_ACLS = [
+  "authenticated-read",
+  "aws-exec-read",
+  "bucket-owner-read",
+  "log-delivery-write",
+];
+const ENCRYPTION = /^x-amz-server-side-encryption(?!-bucket-key-enabled$)/;
+const CUSTOMER_KEY = /^x-amz-server-side-encryption-customer-/;
+export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
+const KEY_ID = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
+const CONTEXT = `${ENCRYPTION_HEADER}-context`;
+const BUCKET_KEY = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
+const PASSED_ON = [ENCRYPTION_HEADER, KEY_ID, CONTEXT];
+/** The context shares an object's 2 KB of metadata with what renames note there. */
+const PASSED_VALUE = /^[!-~]{1,1400}$/;
+
+/** The encryption that a write asks for. @throws S3Error InvalidArgument */
+export function encryptionOf({ headers }: S3Request): ServerEncryption | undefined {
+  const [algorithm, keyId, context] = PASSED_ON.map((name) => {
+    const value = headers.get(name) || undefined;
+    if (value === undefined || PASSED_VALUE.test(value)) return value;
+    throw invalidArgument(name, value, "Use at most 1400 ASCII characters, without blanks.");
+  });
+  if (algorithm !== undefined && usesKms({ algorithm })) {
+    const bucketKey = headers.get(BUCKET_KEY)?.toLowerCase();
+    const usesBucketKey = bucketKey ? bucketKey === "true" : undefined;
+    return { algorithm, keyId, context, usesBucketKey };
+  }
+  if (keyId !== undefined || context !== undefined)
+    throw invalidArgument(
+      ENCRYPTION_HEADER,
+      algorithm ?? "",
+      `A KMS key or context needs the header ${ENCRYPTION_HEADER}: aws:kms.`,
+    );
+  return algorithm === undefined ? undefined : { algorithm };
+}
+
+export const asksPrivate = ({ headers }: S3Request) => headers.get("x-amz-acl") === "private";
+
+/** Options for the creation of a file. */
+export const fileMode = (isPrivate = false) => (isPrivate ? { mode: 0o600 } : {});
+/** Options for the creation of a directory. */
+export const directoryMode = (isPrivate = false) => (isPrivate ? { mode: 0o700 } : {});
+
+export const isPrivateMode = (mode: number) => (mode & 0o077) === 0;
+
+export type ProtectionRules = {
+  /** Whether the cluster enforces file modes. */
+  readonly checksPermissions: boolean;
+  /** Whether a write is refused unless it is sure to get all that it asks for. */
+  readonly isStrict: boolean;
+};
+
+/**
+ * @returns the headers of a write that have no effect
+ * @throws S3Error for customer keys and unknown ACLs; in strict mode, instead of returning any
+ */
+export function checkProtections(request: S3Request, rules: ProtectionRules): readonly string[] {
+  if (request.method !== "PUT" && request.method !== "POST") return [];
+  const ignored: string[] = [];
+  for (const [name, value] of request.headers) {
+    const refusal = value === "" ? null : refusalOf(request, name, value, rules);
+    if (refusal === null) continue;
+    if (rules.isStrict || CUSTOMER_KEY.test(name)) throw refusal;
+    // Whether the store encrypts is known only after the write.
+    if (!PASSED_ON.includes(name)) ignored.push(name);
+  }
+  return ignored;
+}
+
+function refusalOf(
+  { key }: S3Request,
+  name: string,
+  value: string,
+  { checksPermissions }: ProtectionRules,
+): S3Error | null {
+  if (ENCRYPTION.test(name))
+    return new S3Error(
+      "NotImplemented",
+      "This service does not encrypt objects. Encrypt them in the client, or leave out the header.",
+      { Header: name },
+    );
+  if (name.startsWith("x-amz-grant-") || (name === "x-amz-acl" && GRANTING_ACLS.includes(value)))
+    return new S3Error(
+      "AccessControlListNotSupported",
+      "Grants are not supported. Use the ACL private, and add users with `rockpool fs setfacl`.",
+    );
+  if (name !== "x-amz-acl") return null;
+  if (!CANNED_ACLS.includes(value))
+    throw invalidArgument(name, value, `The ACL must be one of: ${CANNED_ACLS.join(", ")}`);
+  if (value !== "private" || checksPermissions || isDirectoryKey(key ?? "")) return null;
+  return new S3Error(
+    "AccessControlListNotSupported",
+    "This cluster checks no permissions, so nothing in it is private. Send no ACL, or bucket-owner-full-control.",
+  );
+}

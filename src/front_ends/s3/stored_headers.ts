@@ -1,0 +1,65 @@
+/**
+ * Shows an object that was not written through S3 with the headers and tags of its bucket.
+ * @module
+ */
+
+import { ignoring } from "../../base/common/errors.ts";
+import { typeByExtension } from "../../base/common/media_types.ts";
+import {
+  CONTENT_HEADERS,
+  keepsHeaders,
+  META,
+  NO_HEADERS,
+  type ObjectHeaders,
+  TAGGING,
+} from "../../base/common/object_headers.ts";
+import type { HeaderCache } from "../../base/world/header_cache.ts";
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { ATTRIBUTE, decodeAttributes, type ObjectAttributes } from "./attributes.ts";
+
+export const isInBucket = ({ isDirectory, ufsPath }: FileStatus) =>
+  !isDirectory && keepsHeaders(ufsPath);
+const isDescribedByBucket = (status: FileStatus) =>
+  isInBucket(status) && !status.xattr.has(ATTRIBUTE);
+const isStored = ({ isPersisted, storedRevision }: FileStatus) =>
+  isPersisted || storedRevision !== null;
+
+/** For GET and HEAD. Cached bytes are served without them while the bucket does not answer. */
+export async function storedHeaders(
+  files: FileSystem,
+  status: FileStatus,
+  cache: HeaderCache,
+): Promise<ObjectHeaders> {
+  if (!isDescribedByBucket(status)) return NO_HEADERS;
+  if (!isStored(status)) return typeByExtension(status.path);
+  const version = `${status.id} ${status.ufsFingerprint}`;
+  const known = cache.get(version);
+  if (known !== undefined) return known;
+  const headers = await files.bucketHeaders.get(status, { isExact: false }).catch(ignoring());
+  // None come while the object is being renamed.
+  if (headers !== null && headers.size > 0) cache.set(version, headers);
+  return headers ?? NO_HEADERS;
+}
+
+/**
+ * For copies and tags: what the bucket has now, or was last seen to have. They never go without.
+ */
+export async function exactAttributes(
+  files: FileSystem,
+  status: FileStatus,
+): Promise<ObjectAttributes> {
+  const attributes = decodeAttributes(status.xattr);
+  if (!isDescribedByBucket(status)) return attributes;
+  const stored = isStored(status)
+    ? await files.bucketHeaders.get(status, { isExact: true }).catch(ignoring("UNIMPLEMENTED"))
+    : typeByExtension(status.path);
+  const all = [...(stored ?? [])];
+  const meta = all.filter(([name]) => name.startsWith(META));
+  return {
+    ...attributes,
+    headers: Object.fromEntries(all.filter(([name]) => CONTENT_HEADERS.includes(name))),
+    meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META.length), value])),
+    tags: Object.fromEntries(new URLSearchParams(stored?.get(TAGGING))),
+  };
+}

@@ -1,0 +1,521 @@
+/**
+ * Calls to one server. All processes use this to talk to a master or worker.
+ *
+ * A channel is one connection with one login. Both are made on first use, and again after they are
+ * lost. The login's stream lives as long as the connection, so its end shows that the connection is
+ * lost. If the server refuses a call as UNAUTHENTICATED (it has restarted or forgotten the login),
+ * the channel logs in again and repeats the call, on which the server has not acted. Every failure
+ * is a RockpoolError with the server's status and message. There are no other retries: the caller
+ * knows which calls may be repeated (see master_channel.ts).
+ * @module
+ */
+
+import { randomUUID } from "node:crypto";
+import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
+import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
+import { abortable, throwIfAborted } from "../../base/world/waiting.ts";
+import type { DataThread } from "../../data_plane/data_thread.ts";
+import { Payload } from "../../data_plane/payload.ts";
+import type { ClientOptions } from "../h2/client.ts";
+import {
+  ChannelAuthenticationScheme,
+  SaslAuthenticationService,
+  SaslMessageType,
+} from "../proto/gen/sasl_server.ts";
+import { callTracer } from "./call_trace.ts";
+import { ClientCall, type ClientCallOptions, requestFields } from "./client_call.ts";
+import type { ClientConnection } from "./client_connection.ts";
+import { openConnection } from "./client_connection.ts";
+import { asBuffer, MessagePull, MessagePush } from "./message_stream.ts";
+import { type MethodShape, VIA } from "./service.ts";
+
+export type Credentials = (
+  | {
+      readonly kind: "simple";
+      readonly user: string;
+      readonly impersonate?: string;
+      readonly groups?: readonly string[] | undefined;
+      /** Proves the user where the server asks for that. */
+      readonly token?: string | undefined;
+      /** The service that asks for the user, for the audit log. */
+      readonly via?: string | undefined;
+      /** Lets the server recognize the client on a new connection. */
+      readonly instanceId?: string | undefined;
+    }
+  | { readonly kind: "none" }
+) & {
+  /** Folder of the certificates; left out: connections are not encrypted. */
+  readonly tls?: string | undefined;
+};
+
+export type ChannelOptions = {
+  readonly host: string;
+  readonly port: number;
+  readonly auth: Credentials;
+  /** Timeout of a first dial, after which calls fail with UNAVAILABLE; default: 1 s. */
+  readonly connectTimeoutMs?: number;
+  /** Pings that detect a server which has stopped answering; default: none. */
+  readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
+  /** HTTP/2 window for data from the server, for channels that carry blocks; default: 64 KiB. */
+  readonly windowBytes?: number;
+  /** Maximum size of a message from the server; default: 100 MiB. */
+  readonly messageBytesMax?: number;
+  /** Has the connection. Default: the calling thread. */
+  readonly thread?: DataThread | null | undefined;
+};
+
+export type CallOptions = {
+  readonly deadlineMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** False for services without login, to skip the handshake. */
+  readonly isAuthenticated?: boolean | undefined;
+  /** Called right before the request is sent. From then on the server may act on it. */
+  readonly onSend?: (() => void) | undefined;
+};
+
+/** A stream in both directions. `responses` must be read, or the call cancelled. */
+export type BidiCall<QInit, S> = {
+  /** False: the buffer is full. Await `drained()` before the next message. */
+  send(message: QInit): boolean;
+  /** Rejects with the call's error if it has failed. */
+  drained(): Promise<void>;
+  /** Half-closes the stream: no more messages follow. */
+  end(): void;
+  /** Throws the call's error. Leaving the loop early cancels the call. */
+  readonly responses: AsyncIterableIterator<S>;
+  /** Also drops the responses that have not been read. */
+  cancel(): void;
+  isOver(): boolean;
+};
+
+export interface RpcChannel {
+  /** "host:port". */
+  readonly address: string;
+  /** Two-way calls that run, or wait for the connection. */
+  readonly callCount: number;
+  unary<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    request: NoInfer<QInit>,
+    options?: CallOptions,
+  ): Promise<S>;
+  /** The call starts with the first `next`. */
+  serverStream<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    request: NoInfer<QInit>,
+    options?: CallOptions,
+  ): AsyncIterable<S>;
+  /** Resolves after connecting and logging in. */
+  bidi<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    options?: CallOptions,
+  ): Promise<BidiCall<QInit, S>>;
+  /** Resolves when the server has answered a PING. @throws RockpoolError UNAVAILABLE */
+  ping(): Promise<void>;
+  /** Drops the connection: running calls fail with UNAVAILABLE, and the next one connects again. */
+  disconnect(): void;
+  /** Cancels all running calls. May be called again. */
+  close(): void;
+}
+
+const CONNECT_TIMEOUT_MS = 1000;
+const LOGIN_PATH = SaslAuthenticationService.methods.authenticate.path;
+const LOGIN_TIMEOUT_MS = 10_000;
+const MESSAGE_BYTES_MAX = 100 * 1024 * 1024;
+/** Alluxio's server requires a password, but accepts any. */
+const PASSWORD = "noPassword";
+
+/** A connection, and the login under which its calls are made. */
+type Way = {
+  readonly client: ClientConnection;
+  /** Null for calls without a login. */
+  readonly channelId: string | null;
+  /** The encoded fields of requests, by path. */
+  readonly fields: Map<string, Buffer>;
+};
+
+type Login = Way & { readonly end: () => void };
+
+/** "host:port", as in {@link RpcChannel.address}. */
+export function authorityOf({ host, port }: Pick<ChannelOptions, "host" | "port">): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+export function openChannel(options: ChannelOptions): RpcChannel {
+  return new Http2Channel(options);
+}
+
+/** An older login could expire just as a two-way call begins, and those are not repeated. */
+const LOGIN_IDLE_MS_MAX = 0.9 * LOGIN_STALE_MS;
+
+class Http2Channel implements RpcChannel {
+  readonly address: string;
+  callCount = 0;
+  readonly #options: ChannelOptions;
+  /** Null when a new connection is needed. */
+  #connection: Promise<Way> | null = null;
+  /** Resolves after the login; null when a new login is needed. */
+  #login: Promise<Login> | null = null;
+  #loginUsedMs = 0;
+  /** The last login under which calls were made. Some may still be on their way. */
+  #lastChannelId: string | undefined;
+  #isClosed = false;
+  /** What late senders get when the server has ended a call without an error. */
+  #ended: RockpoolError | null = null;
+  /** Functions that cancel the running calls. */
+  readonly #running = new Set<() => void>();
+
+  constructor(options: ChannelOptions) {
+    this.address = authorityOf(options);
+    this.#options = options;
+  }
+
+  async unary<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+    options: CallOptions = {},
+  ): Promise<S> {
+    const bytes = asBuffer(shape.request.encode(request));
+    const way = await this.#ready(options);
+    let answer: Buffer;
+    try {
+      answer = await this.#unaryOnce(shape.path, bytes, way, options);
+    } catch (error) {
+      const anew = await this.#logInAfter(error, way, options);
+      answer = await this.#unaryOnce(shape.path, bytes, anew, options);
+    }
+    return shape.response.decode(answer);
+  }
+
+  /** Logs in again after a call whose login was refused. @throws any other error of that call */
+  async #logInAfter(error: unknown, way: Way, options: CallOptions): Promise<Way> {
+    if (!isRockpoolError(error, "UNAUTHENTICATED") || way.channelId === null) throw error;
+    await this.#forgetLogin(way);
+    return this.#ready(options);
+  }
+
+  #unaryOnce(path: string, bytes: Buffer, way: Way, options: CallOptions): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      options.onSend?.();
+      const call = this.#begin(path, way, options, {
+        onMessages: () => {},
+        onEnd: (failure) => {
+          if (failure !== null) reject(failure);
+          else resolve(encodedMessageOf(call) ?? Buffer.alloc(0));
+        },
+      });
+      call.write(bytes);
+      call.finishRequest();
+    });
+  }
+
+  async *serverStream<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+    options: CallOptions = {},
+  ): AsyncGenerator<S> {
+    const bytes = asBuffer(shape.request.encode(request));
+    const way = await this.#ready(options);
+    let hasBegun = false;
+    try {
+      for await (const message of this.#streamOnce(shape, bytes, way, options)) {
+        hasBegun = true;
+        yield message;
+      }
+    } catch (error) {
+      if (hasBegun) throw error;
+      yield* this.#streamOnce(shape, bytes, await this.#logInAfter(error, way, options), options);
+    }
+  }
+
+  #streamOnce<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    bytes: Buffer,
+    way: Way,
+    options: CallOptions,
+  ): AsyncIterable<S> {
+    const call = this.#begin(shape.path, way, options, {
+      onMessages: () => messages.ready(),
+      onEnd: (failure) => messages.finish(failure),
+    });
+    const messages = new MessagePull(call, shape.response, () => call.cancel(cancelled()));
+    call.write(bytes);
+    call.finishRequest();
+    return messages;
+  }
+
+  async bidi<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    options: CallOptions = {},
+  ): Promise<BidiCall<QInit, S>> {
+    this.callCount++;
+    try {
+      return this.#beginBidi(shape, await this.#ready(options), options);
+    } catch (error) {
+      this.callCount--;
+      throw error;
+    }
+  }
+
+  #beginBidi<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    way: Way,
+    options: CallOptions,
+  ): BidiCall<QInit, S> {
+    const call = this.#begin(shape.path, way, options, {
+      chunkTag: shape.response.chunks?.tag,
+      onMessages: () => responses.ready(),
+      onEnd: (failure) => {
+        this.callCount--;
+        responses.finish(failure);
+        this.#ended ??= new RockpoolError("CANCELLED", `${this.address} ended the call`);
+        out.fail(failure ?? this.#ended);
+      },
+    });
+    // Errors are made only when they are needed: that takes longer than all else here.
+    const cancel = () => {
+      if (!call.isOver) call.cancel(cancelled());
+      else if (shape.response.chunks !== undefined) call.discard();
+    };
+    const out = new MessagePush<QInit>(call, shape.request);
+    const responses = new MessagePull(call, shape.response, cancel);
+    return {
+      send: (message) => out.send(message),
+      drained: () => out.drained(),
+      end: () => call.finishRequest(),
+      responses,
+      cancel,
+      isOver: () => call.isOver,
+    };
+  }
+
+  async ping(): Promise<void> {
+    const { client } = await this.#ready({ isAuthenticated: false });
+    await client.roundTrip();
+    if (!client.mayOpen) throw unreachableServer(this.address, "it does not answer");
+  }
+
+  disconnect(): void {
+    // A connection that was not made has already told its callers.
+    this.#connection?.then(({ client }) => client.destroy()).catch(() => undefined);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const connection = this.#connection;
+    this.#connection = null;
+    this.#login = null;
+    for (const cancel of [...this.#running]) cancel();
+    // A connection that was not made has already told its callers.
+    connection?.then(({ client }) => client.drain()).catch(() => undefined);
+  }
+
+  /** Begins a call, which ends with the caller's signal and with the channel. */
+  #begin(
+    path: string,
+    way: Way,
+    { signal, deadlineMs }: CallOptions,
+    handlers: Pick<ClientCallOptions, "onMessages" | "onEnd" | "chunkTag">,
+  ): ClientCall {
+    // The caller may have waited for the connection.
+    this.#throwIfClosed();
+    throwIfAborted(signal);
+    const connection = way.client;
+    if (!connection.mayOpen)
+      throw new RockpoolError("UNAVAILABLE", `${this.address} takes no more calls at this moment`);
+    let fields = way.fields.get(path);
+    if (fields === undefined) {
+      const isEncrypted = this.#options.auth.tls !== undefined;
+      const { channelId } = way;
+      fields = requestFields({ path, authority: this.address, isEncrypted, channelId });
+      way.fields.set(path, fields);
+    }
+    const cancel = () => call.cancel(cancelled());
+    const call: ClientCall = new ClientCall({
+      connection,
+      fields,
+      address: this.address,
+      messageBytesMax: this.#options.messageBytesMax ?? MESSAGE_BYTES_MAX,
+      deadlineMs,
+      // A login outlasts the work that has begun it.
+      tracer: path === LOGIN_PATH ? undefined : callTracer.getStore(),
+      chunkTag: handlers.chunkTag,
+      onMessages: handlers.onMessages,
+      onEnd: (failure) => {
+        signal?.removeEventListener("abort", cancel);
+        this.#running.delete(cancel);
+        if (isRockpoolError(failure, "UNAUTHENTICATED")) void this.#forgetLogin(way);
+        handlers.onEnd(failure);
+      },
+    });
+    this.#running.add(cancel);
+    signal?.addEventListener("abort", cancel);
+    return call;
+  }
+
+  #throwIfClosed(): void {
+    if (this.#isClosed)
+      throw new RockpoolError("CANCELLED", `The channel to ${this.address} is closed`);
+  }
+
+  /** Connects and logs in if necessary. */
+  async #ready({ isAuthenticated, signal }: CallOptions): Promise<Way> {
+    this.#throwIfClosed();
+    throwIfAborted(signal);
+    if (isAuthenticated === false || this.#options.auth.kind === "none")
+      return abortable(this.#connect(), signal);
+    const nowMs = performance.now();
+    if (this.#login === null) this.#login = this.#logIn();
+    else if (nowMs - this.#loginUsedMs > LOGIN_IDLE_MS_MAX) this.#login = this.#renew(this.#login);
+    this.#loginUsedMs = nowMs;
+    return abortable(this.#login, signal);
+  }
+
+  /** The former login ends last, or the server would conclude that its client has left. */
+  #renew(former: Promise<Login>): Promise<Login> {
+    const login = this.#logIn();
+    // A failed login has told its callers.
+    Promise.all([former, login]).then(
+      ([made]) => made.end(),
+      () => undefined,
+    );
+    return login;
+  }
+
+  /** Makes the next call log in again, unless that has happened since `way` was used. */
+  async #forgetLogin(way: Way): Promise<void> {
+    const login = this.#login;
+    // A failed login removes itself.
+    const made = await login?.catch(() => undefined);
+    if (made === undefined || made !== way) return;
+    if (this.#login === login) this.#login = null;
+    made.end();
+  }
+
+  #connect(): Promise<Way> {
+    if (this.#connection !== null) return this.#connection;
+    const { host, port, auth, connectTimeoutMs, keepalive, windowBytes } = this.#options;
+    const wanted: ClientOptions = {
+      ...{ host, port, tls: auth.tls, keepalive, windowBytes },
+      timeoutMs: connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      onLeaving: () => {
+        if (this.#connection !== connection) return;
+        this.#connection = null;
+        this.#login = null;
+      },
+    };
+    const connection: Promise<Way> = openConnection(wanted, this.#options.thread ?? null).then(
+      (client): Way => ({ client, channelId: null, fields: new Map() }),
+      (error) => {
+        if (this.#connection === connection) this.#connection = null;
+        throw unreachableServer(this.address, reasonOf(error));
+      },
+    );
+    this.#connection = connection;
+    return connection;
+  }
+
+  #logIn(): Promise<Login> {
+    const login = this.#connect().then(({ client }) => this.#handshake(client));
+    // The callers get the error; the next one logs in again.
+    login.catch(() => {
+      if (this.#login === login) this.#login = null;
+    });
+    return login;
+  }
+
+  /** Sends the user's name, and keeps the stream open, because the login ends with it. */
+  #handshake(client: ClientConnection): Promise<Login> {
+    const { auth } = this.#options;
+    const user = auth.kind === "simple" ? auth.user : "";
+    const actingFor = auth.kind === "simple" ? (auth.impersonate ?? "") : "";
+    const token = auth.kind === "simple" ? auth.token : undefined;
+    const password = token || PASSWORD; // an empty one is none
+    const via = auth.kind === "simple" ? auth.via : undefined;
+    const channelId = randomUUID();
+    const shape = SaslAuthenticationService.methods.authenticate;
+    return new Promise((resolve, reject) => {
+      const end = () => stream.cancel(cancelled());
+      const login: Login = { client, channelId, fields: new Map(), end };
+      const stream = this.#begin(
+        shape.path,
+        { client, channelId: null, fields: new Map() },
+        {},
+        {
+          onMessages: () => {
+            clearTimeout(timer);
+            const answer = encodedMessageOf(stream);
+            if (answer === null) return;
+            if (shape.response.decode(answer).messageType !== SaslMessageType.SUCCESS) return end();
+            this.#lastChannelId = channelId;
+            resolve(login);
+          },
+          onEnd: (failure) => {
+            clearTimeout(timer);
+            void this.#forgetLogin(login);
+            reject(loginFailure(failure, this.address));
+          },
+        },
+      );
+      const timer = setTimeout(end, LOGIN_TIMEOUT_MS);
+      stream.write(
+        asBuffer(
+          shape.request.encode({
+            messageType: SaslMessageType.CHALLENGE,
+            authenticationScheme: ChannelAuthenticationScheme.SIMPLE,
+            message: Buffer.from(`${actingFor}\0${user}\0${password}`, "utf8"),
+            clientId: channelId,
+            groups: auth.kind === "simple" ? auth.groups?.join("\0") : undefined,
+            instanceId: auth.kind === "simple" ? auth.instanceId : undefined,
+            formerClientId: this.#lastChannelId,
+            channelRef: via === undefined ? channelId : `${VIA}${via}`,
+          }),
+        ),
+      );
+    });
+  }
+}
+
+function encodedMessageOf(call: ClientCall): Buffer | null {
+  const message = call.read();
+  invariant(!(message instanceof Payload), "only a stream of chunks gets chunks");
+  return message;
+}
+
+function cancelled(): RockpoolError {
+  return new RockpoolError("CANCELLED", "The call was cancelled");
+}
+
+function loginFailure(failure: RockpoolError | null, address: string): RockpoolError {
+  if (failure === null || failure.status === "CANCELLED")
+    return new RockpoolError("UNAVAILABLE", `${address} ended the login`);
+  if (failure.status !== "UNIMPLEMENTED") return failure;
+  return new RockpoolError(
+    "UNAUTHENTICATED",
+    `${address} serves without logins`,
+    "Set alluxio.security.authentication.type to NOSASL",
+  );
+}
+
+/** Why a connection could not be made, for people. */
+function reasonOf(error: unknown): string {
+  const code = codeOf(error);
+  if (code === "ETIMEDOUT") return "it does not answer";
+  const text = messageOf(error);
+  if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
+    return "it speaks without TLS, and alluxio.network.tls.enabled is true here";
+  if (/issuer|self[- ]signed/i.test(text)) return `its certificate is of another CA (${text})`;
+  if (code.startsWith("ERR_") || code.startsWith("CERT_"))
+    return `no encrypted connection (${text})`;
+  if (code === "ENOTFOUND" || code === "EAI_AGAIN") return `its host name is not known (${code})`;
+  return "it refuses connections";
+}
+
+function unreachableServer(address: string, why: string): RockpoolError {
+  return new RockpoolError(
+    "UNAVAILABLE",
+    `Cannot connect to ${address}: ${why}`,
+    "Check that the process runs and that the address is right",
+  );
+}

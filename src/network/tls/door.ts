@@ -1,0 +1,175 @@
+/**
+ * Lets encrypted and plain connections in at one port. The first byte tells them apart: a TLS
+ * handshake begins with 0x16, which no protocol of Rockpool does.
+ *
+ *     accepted ── no certificate ───────────────────────────▶ plain
+ *         └─ first byte ─ 0x16 ─ handshake ─ of the CA ──────▶ member
+ *                 │                   └──── another, or none ▶ encrypted
+ *                 └────── other ─ plain is served ───────────▶ plain
+ *                                └─ is not ──────────────────▶ refused: the server answers with the
+ *                                                              reason only
+ * @module
+ */
+import type { Server as PlainServer, Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import { messageOf } from "../../base/common/errors.ts";
+import { type Certificates, certificatesIn, type Identity } from "./certificates.ts";
+
+/** How a server takes connections. */
+export type ServerTls = {
+  /** Folder of the certificates. */
+  readonly folder: string;
+  readonly isPlainServed: boolean;
+};
+
+/** How far a server trusts the other end of a connection. */
+export type Standing = "plain" | "refused" | "encrypted" | "member";
+
+export type DoorOptions = {
+  readonly tls: ServerTls;
+  /** Protocols for ALPN. */
+  readonly protocols?: readonly string[];
+  /** Gets each connection, decrypted. */
+  readonly take: (socket: Socket) => void;
+  /** A handshake failed. */
+  readonly onFailure?: (remote: string, reason: string) => void;
+  /** Instead of WAITING_MAX. */
+  readonly waitingMax?: number;
+};
+
+const HANDSHAKE_BYTE = 0x16;
+/** Time limit for the first byte, and again for the handshake. */
+const PATIENCE_MS = 10_000;
+/** Connections that are not taken yet; the oldest is closed for the next one. */
+const WAITING_MAX = 256;
+const STANDING = Symbol("standing");
+
+type Marked = { [STANDING]?: Standing };
+
+/** The standing of a connection that came through a door; "plain" for others. */
+export function standingOf(socket: Duplex): Standing {
+  return (socket as Marked)[STANDING] ?? "plain";
+}
+
+export function withStanding<S extends Duplex>(socket: S, standing: Standing): S {
+  (socket as Marked)[STANDING] = standing;
+  return socket;
+}
+
+/** The explanation for programs that speak without TLS to a port that requires it. */
+export const PLAIN_REFUSAL =
+  "This port takes encrypted connections only: set alluxio.network.tls.enabled=true, or use https://";
+
+/**
+ * A resumed session counts as authorized without a certificate, so the certificate itself is asked
+ * for, too.
+ */
+function hasCertificate(socket: TLSSocket): boolean {
+  return socket.authorized && socket.getPeerX509Certificate() !== undefined;
+}
+
+const remoteOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress}:${remotePort}`;
+
+export class Door {
+  readonly #options: DoorOptions;
+  readonly #certificates: Certificates;
+  /** Connections that are not taken yet, by address and port of the other end, oldest first. */
+  readonly #waiting = new Map<string, Socket>();
+  #server: Server | null = null;
+  #identity: Identity | null = null;
+
+  constructor(options: DoorOptions) {
+    this.#options = options;
+    this.#certificates = certificatesIn(options.tls.folder);
+  }
+
+  admit(accepted: Socket): void {
+    if (!this.#isReady()) {
+      this.#takePlain(accepted);
+      return;
+    }
+    const remote = remoteOf(accepted);
+    const { waitingMax = WAITING_MAX } = this.#options;
+    const [oldest] = this.#waiting.values();
+    if (oldest !== undefined && this.#waiting.size >= waitingMax) oldest.destroy();
+    this.#waiting.set(remote, accepted);
+    const timer = setTimeout(() => accepted.destroy(), PATIENCE_MS).unref();
+    const ignore = () => undefined; // "close" follows
+    accepted.on("error", ignore);
+    accepted.once("close", () => {
+      clearTimeout(timer);
+      if (this.#waiting.get(remote) === accepted) this.#waiting.delete(remote);
+    });
+    accepted.once("readable", () => {
+      const bytes = accepted.read() as Buffer | null;
+      if (bytes === null) return void accepted.destroy(); // it ended without a word
+      clearTimeout(timer);
+      accepted.off("error", ignore);
+      accepted.unshift(bytes);
+      if (bytes[0] === HANDSHAKE_BYTE) this.#server?.emit("connection", accepted);
+      else this.#takePlain(accepted);
+    });
+  }
+
+  /** Closes the connections that are not taken yet. */
+  close(): void {
+    for (const socket of this.#waiting.values()) socket.destroy();
+  }
+
+  #takePlain(accepted: Socket): void {
+    this.#take(accepted, this.#options.tls.isPlainServed ? "plain" : "refused");
+  }
+
+  #take(socket: Socket, standing: Standing): void {
+    this.#waiting.delete(remoteOf(socket));
+    this.#options.take(withStanding(socket, standing));
+  }
+
+  /** Takes new certificates into use. @returns false while there is none */
+  #isReady(): boolean {
+    let identity: Identity;
+    try {
+      identity = this.#certificates.get();
+    } catch {
+      return false; // there is none yet; a process that needs one does not start without
+    }
+    if (identity.certificate === null) return false;
+    if (identity === this.#identity) return true;
+    this.#identity = identity;
+    this.#server = this.#serverWith(identity);
+    return true;
+  }
+
+  #serverWith({ options }: Identity): Server {
+    const { protocols, onFailure } = this.#options;
+    const server = createServer({
+      ...options,
+      requestCert: true,
+      rejectUnauthorized: false,
+      handshakeTimeout: PATIENCE_MS,
+      ...(protocols === undefined ? {} : { ALPNProtocols: [...protocols] }),
+    });
+    server.on("secureConnection", (socket) =>
+      this.#take(socket, hasCertificate(socket) ? "member" : "encrypted"),
+    );
+    server.on("tlsClientError", (error, socket) => {
+      onFailure?.(remoteOf(socket), messageOf(error));
+      socket.destroy();
+    });
+    return server;
+  }
+}
+
+/** Lets a server of HTTP take encrypted connections, too. */
+export function guard(server: PlainServer, options: Omit<DoorOptions, "take">): Door {
+  // Their types differ by event.
+  const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
+  const take = (socket: Socket) => {
+    for (const listener of listeners) listener.call(server, socket);
+  };
+  const door = new Door({ ...options, take });
+  server.removeAllListeners("connection");
+  server.on("connection", (socket: Socket) => door.admit(socket));
+  return door;
+}

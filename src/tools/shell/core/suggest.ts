@@ -1,0 +1,33 @@
+/**
+ * Finds known words that are similar to an unknown one. Pure.
+ * @module
+ */
+import { editDistance } from "../../../base/conf/keys.ts";
+
+/** Maximum length of words that are compared; longer ones are no typing errors. */
+const WORD_CHARS_MAX = 40;
+
+/** The most similar words, at most three; none when all differ too much. */
+export function nearest(word: string, known: Iterable<string>): readonly string[] {
+  const wanted = word.replaceAll("-", "").toLowerCase();
+  if (wanted === "" || wanted.length > WORD_CHARS_MAX) return [];
+  // Allows one error for every three letters, and at least one.
+  const far = Math.max(1, Math.floor(wanted.length / 3));
+  const found = [...new Set(known)]
+    .map((one) => ({
+      one,
+      far: editDistance(wanted, one.replaceAll("-", "").toLowerCase(), far + 1),
+    }))
+    .filter((candidate) => candidate.far <= far)
+    .sort((a, b) => a.far - b.far || (a.one < b.one ? -1 : 1));
+  return found
+    .filter((candidate) => candidate.far === found[0]?.far)
+    .slice(0, 3)
+    .map(({ one }) => one);
+}
+
+/** "Did you mean …?", or an empty text without suggestions. */
+export function didYouMean(words: readonly string[]): string {
+  if (words.length === 0) return "";
+  return `Did you mean ${words.length === 1 ? "" : "one of: "}${words.join(", ")}?`;
+}
