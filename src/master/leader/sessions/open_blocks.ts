@@ -2,24 +2,27 @@
  * Keeps the blocks of replaced and removed files on their workers while clients have them open.
  *
  * Opens are not journaled. Each session reports its open blocks every second, and a removed block
- * is kept until such reports can have come. Soft state of one term.
+ * is kept until every session has reported since, or has ended. Soft state of one term.
  * @module
  */
 import type { BlockId } from "../../../base/common/ids.ts";
 
-/** Sweeps for which every removed block is kept; more than the time between two reports. */
+/** Sweeps for which every removed block is kept; an open or a report may still be on its way. */
 const GRACE_SWEEPS = 4;
 
+/** `blockIds` is null before the session's first report to this leader. */
+type Report = { readonly blockIds: readonly BlockId[] | null; ageSweeps: number };
+
 export class OpenBlocks {
-  /** By session; null before its first report to this leader. */
-  readonly #reports = new Map<bigint, readonly BlockId[] | null>();
+  /** The latest of each session. */
+  readonly #reports = new Map<bigint, Report>();
   /** The union of the reports, made when it is needed. */
   #open: Set<BlockId> | "unknown" | null = null;
   /** Blocks that were removed, by sweep; the newest first. */
   #removed: Set<BlockId>[] = [new Set()];
 
   report(sessionId: bigint, blockIds: readonly BlockId[] | null): void {
-    this.#reports.set(sessionId, blockIds);
+    this.#reports.set(sessionId, { blockIds, ageSweeps: 0 });
     this.#open = null;
   }
 
@@ -35,7 +38,10 @@ export class OpenBlocks {
   }
 
   sweep(): void {
-    this.#removed = [new Set(), ...this.#removed.slice(0, GRACE_SWEEPS - 1)];
+    let silentSweeps = 0;
+    for (const report of this.#reports.values())
+      silentSweeps = Math.max(silentSweeps, report.ageSweeps++);
+    this.#removed = [new Set(), ...this.#removed.slice(0, GRACE_SWEEPS - 1 + silentSweeps)];
   }
 
   mayBeOpen(blockId: BlockId): boolean {
@@ -45,7 +51,7 @@ export class OpenBlocks {
   }
 
   #union(): Set<BlockId> | "unknown" {
-    const reports = [...this.#reports.values()];
+    const reports = Array.from(this.#reports.values(), ({ blockIds }) => blockIds);
     return reports.includes(null) ? "unknown" : new Set(reports.flatMap((ids) => ids ?? []));
   }
 }
