@@ -15,6 +15,14 @@ export const PLANTED_BUGS = [
       "this.#fromStore(block, { ...span, endBytes: span.startBytes + rest.endBytes - rest.startBytes }, attempt)",
   },
   {
+    name: "removedBlocksIgnoreSilence",
+    fix: "ba7c37aa",
+    seed: 61523,
+    file: "src/master/leader/sessions/open_blocks.ts",
+    find: "GRACE_SWEEPS - 1 + silentSweeps",
+    replace: "GRACE_SWEEPS - 1",
+  },
+  {
     name: "retriedDeleteByName",
     fix: "845a3687",
     plot: "lateRetry",

@@ -221,11 +221,14 @@ export class SimulatedCluster implements Target {
   }
 
   /** A further mount in a process of its own. */
-  recoveringMount(host: string, spoolBytes = 2 ** 20): Promise<RecoveringMount> {
+  recoveringMount(
+    host: string,
+    limits: { spoolBytes?: number; sessionTimeoutMs?: number } = {},
+  ): Promise<RecoveringMount> {
     const connect = () => this.#connectMount({ ...this.#login, instanceId: host });
     return new RecoveringMount(host, connect, {
       ...this.#mountOptions(this.#login),
-      spoolBytes,
+      ...limits,
     }).start();
   }
 

@@ -26,6 +26,7 @@ export type MountOptions = {
   readonly user?: string;
   readonly recovers?: boolean;
   readonly spoolBytes?: number;
+  readonly sessionTimeoutMs?: number;
 };
 
 function rethrow(error: unknown): never {
@@ -46,7 +47,7 @@ async function serve(files: FileSystem, kernel: Caches, options: MountOptions) {
     kernel,
     validMs: ATTRIBUTES_MS,
     commitIntervalMs: COMMIT_INTERVAL_MS,
-    session: { label: "sim", timeoutMs: SESSION_TIMEOUT_MS },
+    session: { label: "sim", timeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS },
     onEvent() {},
     recorder: log,
   };

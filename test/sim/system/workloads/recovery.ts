@@ -19,6 +19,8 @@ import {
 import { isThrough, ROOT, storedAt } from "../contract/history.ts";
 import type { Descriptor } from "../front_ends/kernel.ts";
 import { COMMIT_INTERVAL_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
+import { machine } from "../machine/machine.ts";
+import { SESSION_TIMEOUT_MS } from "../scenario.ts";
 import { libraryHost, mountHost } from "./hosts.ts";
 import {
   type Context,
@@ -57,9 +59,12 @@ export class Recovery implements Workload {
   };
   readonly #context: Context;
   readonly #contents = new Map<string, Content>();
+  /** The users' default, or one that ends the session while the mount is down. */
+  readonly #sessionTimeoutMs = machine().seed % 2 === 1 ? 30_000 : SESSION_TIMEOUT_MS;
   #mount!: RecoveringMount;
   /** In the present step. */
   #hasCrashed = false;
+  #downMs = 0;
   #nameCount = 0;
 
   constructor(context: Context) {
@@ -77,7 +82,10 @@ export class Recovery implements Workload {
   async start(): Promise<void> {
     const { cluster } = this.#context;
     await cluster.auditor.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
-    this.#mount = await cluster.recoveringMount("mount1", SPOOL_BYTES);
+    this.#mount = await cluster.recoveringMount("mount1", {
+      spoolBytes: SPOOL_BYTES,
+      sessionTimeoutMs: this.#sessionTimeoutMs,
+    });
     await this.#rewrite(async () => {});
   }
 
@@ -102,12 +110,15 @@ export class Recovery implements Workload {
         await sleep(dice.pick([0, 2, 8, 30]) * dice.unit());
         note(how);
         this.#hasCrashed ||= how === "crash";
-        await this.#mount[how](dice.pick([1, 1, 200, 5000]));
+        const downMs = dice.pick([1, 1, 200, 5000]);
+        this.#downMs += downMs;
+        await this.#mount[how](downMs);
       } while (dice.chance(0.25));
     };
     const slowShare = dice.pick([0, 0.2, 0.6]);
     let ended = Promise.resolve();
     this.#hasCrashed = false;
+    this.#downMs = 0;
     await program(async () => {
       if (dice.chance(slowShare)) await sleep(COMMIT_INTERVAL_MS + dice.pick([-5, 500]));
       if (dice.chance(0.3)) ended = ended.then(end);
@@ -290,7 +301,12 @@ export class Recovery implements Workload {
     const old = this.#report;
     await this.#kernel.using(REPORT, O_RDONLY, async (file) => {
       await this.#publish(pause);
-      assert.ok(bytesOf(old).equals(await this.#kernel.read(file)), "an open file changes");
+      const reading = this.#kernel.read(file);
+      const isStale = (await outcomeOf(reading)) === "ESTALE";
+      // Only its session keeps a file that the spool cannot take.
+      const isSpooled = bytesOf(old).length <= SPOOL_BYTES;
+      if (isStale && !isSpooled && this.#downMs >= this.#sessionTimeoutMs) return;
+      assert.ok(bytesOf(old).equals(await reading), "an open file changes");
     });
   }
 }
