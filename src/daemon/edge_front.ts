@@ -37,11 +37,13 @@ export class EdgeFront {
   readonly forwarded: ForwardedCalls;
   readonly client: LazyClient;
   readonly reader: ClusterReader;
+  readonly #allowsAllOrigins: boolean;
 
   constructor({ configuration, telemetry, world }: DaemonContext, options: FrontOptions) {
     const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
     const memory = new MemoryBudget(configuration.get(EdgeKeys.edgeMemoryMax));
     const tls = dialTls(configuration);
+    this.#allowsAllOrigins = origins.includes("*");
     this.shared = {
       memory,
       kernels: { crc32c: crc },
@@ -61,7 +63,8 @@ export class EdgeFront {
   }
 
   routes(counters: EdgeCounters, target: () => CallTarget): WebHandler {
-    return edgeRoutes({ ...this.shared, crc, counters, target });
+    const allowsAllOrigins = this.#allowsAllOrigins;
+    return edgeRoutes({ ...this.shared, crc, counters, target, allowsAllOrigins });
   }
 
   close(): Promise<void> {

@@ -174,6 +174,21 @@ describe("the edge over HTTP", () => {
     assert.equal((await fetch(made.stdout.trim(), { method: "HEAD" })).status, 200, made.stderr);
   });
 
+  test("no URL of a worker outlasts the token that asked for it", async () => {
+    const client = connect({ token: await edge.signToken(signed({ ttlMs: 120_000 })) });
+    const untilMs = Date.now() + 121_000;
+    const { blocks } = await client.call<EdgePlaces>({ op: "locate", path: "/large" });
+    const expires = new URL(blocks[0]?.urls[0] ?? "").searchParams.get("expires");
+    assert.ok(Number(expires) <= untilMs, `${expires}`);
+  });
+
+  test("pages of other origins can embed a file only by a link", async () => {
+    const policyOf = async (url: string) =>
+      (await fetch(url, { method: "HEAD" })).headers.get("cross-origin-resource-policy");
+    assert.equal(await policyOf(`${leader}/edge/files/small`), "same-origin");
+    assert.equal(await policyOf(await edge.signUrl(leader, "/small", signed())), null);
+  });
+
   test("a folder's token holds on every route", async () => {
     await files.writeFile("/tenants/a/own", "own");
     await files.writeFile("/tenants/ab/other", "other");

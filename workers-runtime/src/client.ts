@@ -67,6 +67,8 @@ export type Opened = {
   readonly length: number;
   /** If asked for, by lower-case name. Metadata begins with `x-amz-meta-`. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** The store has not told the headers, so an answer without them must not be cached. */
+  readonly lacksHeaders?: boolean;
   /** A byte stream, which can also be read into the reader's own memory (`mode: "byob"`). */
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>>;
 };

@@ -122,6 +122,7 @@ export class FakeMaster {
     const wire: EdgeWire = {
       peer: this.address,
       bufferedBytes: () => 0,
+      sentCount: () => 0,
       send: (bytes, payload = new Uint8Array(0)) => {
         if (this.isMute || this.isDown) return;
         const sent = this.tamper(Buffer.concat([bytes, payload]));

@@ -141,3 +141,12 @@ test("stored headers are sent, except metadata and what no header can hold", asy
   );
   client.close();
 });
+
+test("an answer whose stored headers are not known is not cached", async () => {
+  const { masters, ask, client } = files();
+  masters.files.headers.set(PATH, null);
+  const answer = await ask({});
+  assert.equal(answer.headers.get("cache-control"), "no-store");
+  assert.equal(await answer.text(), "0123456789");
+  client.close();
+});

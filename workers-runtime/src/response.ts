@@ -63,7 +63,10 @@ const plain = (code: number, text: string, headers = {}): Draft => ({
   headers: { "content-type": "text/plain; charset=utf-8", ...headers },
 });
 
-function described(head: Parameters<typeof headersOf>[0], options: RespondOptions) {
+function described(
+  head: Pick<Opened, "status" | "headers" | "lacksHeaders">,
+  options: RespondOptions,
+) {
   const { contentType, cacheControl, defaultCacheControl } = options;
   return {
     ...(defaultCacheControl && { "cache-control": defaultCacheControl }),
@@ -71,6 +74,7 @@ function described(head: Parameters<typeof headersOf>[0], options: RespondOption
     ...(contentType && { "content-type": contentType }),
     ...Object.fromEntries(new Headers(options.headers)),
     ...(cacheControl !== undefined && { "cache-control": cacheControl }),
+    ...(head.lacksHeaders && { "cache-control": "no-store" }),
   };
 }
 

@@ -32,8 +32,10 @@ function urlSigner({ configuration, world }: DaemonContext) {
   const secret = edgeSecret(configuration);
   if (secret === null) return null;
   const scheme = dialTls(configuration) === undefined ? "http" : "https";
-  return (web: string, blockId: bigint) =>
-    `${scheme}://${web}${blockUrlPath(blockId, world.clock.wallMs() + URL_LIFE_MS, secret())}`;
+  return (web: string, blockId: bigint, tokenExpiresMs = Infinity) => {
+    const expiresMs = Math.min(world.clock.wallMs() + URL_LIFE_MS, tokenExpiresMs);
+    return `${scheme}://${web}${blockUrlPath(blockId, expiresMs, secret())}`;
+  };
 }
 
 export type MasterEdge = {

@@ -53,7 +53,7 @@ export function bodyOf(bytes: Uint8Array, startBytes: number, endBytes: number):
  */
 export class MemoryFiles implements EdgeFiles {
   readonly files = new Map<string, Uint8Array>();
-  readonly headers = new Map<string, Readonly<Record<string, string>>>();
+  readonly headers = new Map<string, Readonly<Record<string, string>> | null>();
   readonly operations: string[] = [];
   /** The operation of each write. */
   readonly writes: (string | null)[] = [];
@@ -102,7 +102,7 @@ export class MemoryFiles implements EdgeFiles {
     return {
       status,
       version: status.etag,
-      headers: async () => this.headers.get(path) ?? {},
+      headers: async () => (this.headers.has(path) ? (this.headers.get(path) ?? null) : {}),
       places: () => ({ status, blocks: [] }),
       placesOf: async () => [],
       async *chunks(offset, length, signal) {
@@ -147,6 +147,7 @@ export class TestClient {
   isTokenValid = true;
   /** The number of buffered bytes that the wire reports. */
   bufferedBytes = 0;
+  sentCount = 0;
   roundTrip = () => Promise.resolve(true);
   readonly #waiting: (() => void)[] = [];
   readonly #drains: (() => void)[] = [];
@@ -155,6 +156,7 @@ export class TestClient {
     const wire: EdgeWire = {
       peer: "test:1",
       bufferedBytes: () => this.bufferedBytes,
+      sentCount: () => this.sentCount,
       send: (bytes, payload = new Uint8Array(0)) => {
         const frame = decodeFrame(Buffer.concat([bytes, payload]), crc32c);
         if (typeof frame === "string") throw new Error(`A frame of the gateway is ${frame}`);

@@ -76,7 +76,7 @@ export async function fileReply(request: WebRequest, deps: Deps): Promise<WebRep
     calls.read(caller, { op: "read", path, id: status.id, version, ...span });
   const described: Record<string, string> = headersOf(first.head);
   // Shared caches know nothing of permissions, nor of a link's expiry.
-  described["cache-control"] = "private, no-cache";
+  described["cache-control"] = first.head.lacksHeaders ? "no-store" : "private, no-cache";
   const answer = answerOf(select, status, described);
   return {
     status: answer.code,

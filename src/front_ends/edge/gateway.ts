@@ -99,6 +99,7 @@ class SocketWire implements EdgeWire {
   readonly #timers: Timers;
   readonly #waiting: (() => void)[] = [];
   readonly #roundTrips = new RoundTrips(() => this.#ping());
+  #sentCount = 0;
 
   constructor(socket: WebSocket, stream: Duplex, peer: string, timers: Timers) {
     this.#socket = socket;
@@ -116,7 +117,7 @@ class SocketWire implements EdgeWire {
   send(bytes: Uint8Array, payload?: Uint8Array): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
     if (payload === undefined) {
-      this.#socket.send(bytes, { binary: true }, () => this.#wake());
+      this.#socket.send(bytes, { binary: true }, () => this.#noteSent());
       return;
     }
     // Written directly, because `ws` accepts only one part. Joining header and payload would copy
@@ -127,9 +128,18 @@ class SocketWire implements EdgeWire {
     const kept = dataPlane().pool.share(payload);
     stream.write(payload, () => {
       kept?.release();
-      this.#wake();
+      this.#noteSent();
     });
     stream.uncork();
+  }
+
+  sentCount(): number {
+    return this.#sentCount;
+  }
+
+  #noteSent(): void {
+    this.#sentCount++;
+    this.#wake();
   }
 
   close(code: number, reason: string): void {
@@ -317,7 +327,8 @@ export class EdgeGateway {
   }
 
   #admit(token: string | null): Identity {
-    const { expiresMs, ...bearer } = this.#identify(token);
+    const bearer = this.#identify(token);
+    const { expiresMs } = bearer;
     const lastsMs = expiresMs === undefined ? null : expiresMs - this.#options.clock.wallMs();
     return { ...bearer, lastsMs };
   }

@@ -31,6 +31,7 @@ export type RouteDeps = {
   readonly counters: EdgeCounters;
   /** Checks `Host` and `Origin`. @returns why the request is refused; null when it is allowed */
   readonly refusalOf: (headers: WebRequest["headers"]) => string | null;
+  readonly allowsAllOrigins: boolean;
   readonly onEvent: (event: EdgeGatewayEvent) => void;
 };
 
@@ -81,6 +82,12 @@ export function withCors(reply: WebReply, origin: string | undefined): WebReply 
   return { ...reply, headers: { ...reply.headers, ...cors, vary: "origin" } };
 }
 
+/** Tags such as `<script>` send no `Origin`, so any page could load the anonymous user's files. */
+function forOwnPages(reply: WebReply, { query, headers }: WebRequest): WebReply {
+  if ((query.get("token") ?? bearerOf(headers)) !== null) return reply;
+  return { ...reply, headers: { ...reply.headers, "cross-origin-resource-policy": "same-origin" } };
+}
+
 export function edgeRoutes(deps: RouteDeps): WebHandler {
   const { counters, onEvent } = deps;
   const serve = async (request: WebRequest, isCall: boolean): Promise<WebReply> => {
@@ -111,6 +118,8 @@ export function edgeRoutes(deps: RouteDeps): WebHandler {
     const isCall = request.path === EDGE_PATH && request.method === "POST";
     if (!isCall && !request.path.startsWith(`${FILES_PATH}/`)) return null;
     // A page of another origin may read why it is refused, which is all that it gets.
-    return serve(request, isCall).then((reply) => withCors(reply, request.headers.origin));
+    return serve(request, isCall)
+      .then((reply) => (isCall || deps.allowsAllOrigins ? reply : forOwnPages(reply, request)))
+      .then((reply) => withCors(reply, request.headers.origin));
   };
 }

@@ -50,7 +50,16 @@ function errorOf({ status, message, remedy, isFinal }: EdgeFailure): RockpoolErr
   return new RockpoolError(status as StatusName, message, remedy); // the leader's own
 }
 
+/** @throws RockpoolError UNAVAILABLE when the answer breaks off, or is damaged */
 async function* chunksOf(body: IncomingMessage): EdgeChunks {
+  try {
+    yield* verifiedChunksOf(body);
+  } catch (error) {
+    throw unreachable(messageOf(error));
+  }
+}
+
+async function* verifiedChunksOf(body: IncomingMessage): EdgeChunks {
   const reader = new ChecksummedChunkReader(Buffer.allocUnsafeSlow);
   for await (const piece of body as AsyncIterable<Buffer>)
     for (let at = 0; at < piece.length; ) {
@@ -60,7 +69,7 @@ async function* chunksOf(body: IncomingMessage): EdgeChunks {
       const stretch = reader.arrived(room.subarray(0, count));
       if (stretch === null) continue;
       const chunk = { bytes: stretch.bytes, crcs: dataPlane().kernel.pageCrcs(stretch.bytes) };
-      if (crcOf(chunk) !== stretch.crc) throw unreachable("its answer is damaged");
+      if (crcOf(chunk) !== stretch.crc) throw new Error("its answer is damaged");
       yield chunk;
     }
 }
@@ -104,7 +113,7 @@ export class LeaderLink {
     } catch (error) {
       body?.destroy();
       this.#options.onDoubt?.();
-      throw unreachable(messageOf(error));
+      throw isRockpoolError(error, "UNAVAILABLE") ? error : unreachable(messageOf(error));
     }
     if ("result" in answer) return { result: answer.result, chunks, close };
     close();

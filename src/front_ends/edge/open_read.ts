@@ -23,6 +23,8 @@ export type ReadDeps = {
   readonly files: EdgeFiles;
   readonly memory: MemoryBudget;
   readonly user: string;
+  /** The end of the token, which no URL of a worker outlasts. */
+  readonly expiresMs: number | undefined;
   readonly signal: AbortSignal;
   readonly flushed?: () => Promise<void>;
 };
@@ -93,7 +95,7 @@ async function openSpan(request: ReadRequest, file: EdgeFile, deps: ReadDeps): P
   const { offset, length } = spanOf(request, file.status);
   const head = { status: file.status, version: file.version, offset, length };
   if (length > directAbove) {
-    const places = await file.placesOf(offset, Math.min(length, PLACED_BYTES_MAX));
+    const places = await file.placesOf(offset, Math.min(length, PLACED_BYTES_MAX), deps.expiresMs);
     if (places.length > 0) return headOnly({ ...head, places });
   }
   if (length > dataUpTo) return headOnly(head);
@@ -107,7 +109,8 @@ export async function openRead(request: ReadRequest, deps: ReadDeps): Promise<Op
   if (!request.headers) return read;
   try {
     // Only now, since a worker that has fetched an object knows them without asking the store.
-    return { ...read, head: { ...read.head, headers: await file.headers() } };
+    const headers = await file.headers();
+    return { ...read, head: { ...read.head, ...(headers ? { headers } : { lacksHeaders: true }) } };
   } catch (error) {
     await read.close();
     throw error;

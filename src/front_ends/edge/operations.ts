@@ -15,6 +15,7 @@ import type { MemoryBudget } from "./memory_budget.ts";
 import { endedEarly, openRead, requireSame } from "./open_read.ts";
 import type { EdgeFile, EdgeFiles, EdgeLimits, EdgePage } from "./ports.ts";
 import type { StallWatch } from "./stall_watch.ts";
+import { STRETCH_BYTES } from "./stretches.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeEvent, EdgeListing, EdgeRequest, Range, ReadRequest } from "./words.ts";
 
@@ -42,6 +43,10 @@ export type OperationDeps = {
   readonly stalls: Pick<StallWatch, "whenCurrent">;
   readonly user: string;
   readonly canWrite: boolean;
+  /** The end of the token, which no URL of a worker outlasts. */
+  readonly expiresMs: number | undefined;
+  /** Called when a read holds a whole stretch of the memory budget. */
+  readonly onDownload: () => void;
 };
 
 /**
@@ -68,7 +73,7 @@ export async function serveRequest(
       return readMany(request.ranges, call, deps).finally(release);
     }
     case "locate":
-      return call.reply((await files.open(user, request.path, request.id)).places());
+      return call.reply((await files.open(user, request.path, request.id)).places(deps.expiresMs));
     case "watch":
       return watch(request, call, deps);
     case "write": {
@@ -144,6 +149,7 @@ async function read(request: ReadRequest, call: EdgeCall, deps: OperationDeps): 
     flushed,
   });
   try {
+    if (head.places === undefined && head.length >= STRETCH_BYTES) deps.onDownload();
     await call.reply(head, false);
     let at = head.offset;
     for await (const chunk of chunks) {

@@ -26,14 +26,14 @@ export interface EdgeFile {
   readonly status: EdgeStatus;
   /** Changes with the content only. */
   readonly version: string;
-  /** The headers that were stored with it. */
-  headers(): Promise<Readonly<Record<string, string>>>;
+  /** The headers that were stored with it; null while its store does not tell them. */
+  headers(): Promise<Readonly<Record<string, string>> | null>;
   /** The bytes in order, exactly as many as requested. The range must be within the file. */
   chunks(offsetBytes: number, lengthBytes: number, signal: AbortSignal): EdgeChunks;
-  /** URLs from which the bytes can be read without this master. */
-  places(): EdgePlaces;
+  /** URLs from which the bytes can be read without this master, at most until `expiresMs`. */
+  places(expiresMs?: number): EdgePlaces;
   /** The same for as much of a range, from its beginning, as workers can serve. */
-  placesOf(offsetBytes: number, lengthBytes: number): Promise<readonly Place[]>;
+  placesOf(offsetBytes: number, lengthBytes: number, expiresMs?: number): Promise<readonly Place[]>;
 }
 
 export type EdgeBody = { readonly chunks: AsyncIterable<Uint8Array> };
@@ -128,6 +128,8 @@ export interface EdgeWire {
   readonly peer: string;
   /** Bytes that the client has not read yet. */
   bufferedBytes(): number;
+  /** Messages that have left the buffer. */
+  sentCount(): number;
   /**
    * Sends a message. The caller must not change the bytes afterwards.
    * @param payload second part of the same message, which may lie in the buffer pool
@@ -146,7 +148,7 @@ export interface EdgeWire {
 
 export type EdgeLimits = {
   readonly connectionsMax: number;
-  /** Requests of one connection that run at once. */
+  /** Requests of one connection that run at once, without long reads that have begun. */
   readonly requestsMax: number;
   readonly watchesMax: number;
   readonly writeBytesMax: number;

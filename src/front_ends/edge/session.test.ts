@@ -106,6 +106,28 @@ test("a client that does not take what it asked for is not given more than a buf
   assert.equal(client.closed?.code, CLOSE.timeout);
 });
 
+test("a client on a slow link stays while messages leave, though its buffer never shrinks", () => {
+  const client = connected(filesWith());
+  client.bufferedBytes = 2 << 20;
+  for (; client.nowMs < 100_000; client.nowMs += 10_000, client.sentCount++) {
+    client.send(FRAME.ping, 0, 0, new Uint8Array(0));
+    client.session.check();
+  }
+  assert.equal(client.closed, null);
+});
+
+test("slow downloads of one connection are limited by memory, and keep no request out", async () => {
+  const client = connected(filesWith());
+  for (let id = 1; id <= 200; id++) {
+    client.request(id, { op: "read", path: "/big" }, 1 << 18);
+    await client.until(() => client.frames.some((frame) => frame.id === id));
+  }
+  client.request(201, { op: "status", path: "/big" });
+  assert.equal(documentOf((await client.answer(201))[0])["lengthBytes"], BIG.length);
+  assert.ok(client.frames.every(({ type }) => type !== FRAME.error));
+  for (let id = 1; id <= 200; id++) client.send(FRAME.cancel, id, 0, new Uint8Array(0));
+});
+
 test("a cancelled read ends without another frame, and its id is free again", async () => {
   const client = connected(filesWith());
   client.request(1, { op: "read", path: "/big" }, 1 << 18);

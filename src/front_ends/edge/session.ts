@@ -46,6 +46,8 @@ export type Identity = {
   readonly user: string;
   readonly canWrite: boolean;
   readonly scope?: Scope | undefined;
+  /** The time of day at which it expires. */
+  readonly expiresMs?: number | undefined;
   /** Time until the token expires; null: valid while it is in the file. */
   readonly lastsMs: number | null;
 };
@@ -89,7 +91,7 @@ export class EdgeSession {
   #heardMs: number;
   /** Whether bytes have come since the last check. */
   #isArriving = false;
-  #stuck: { readonly bytes: number; readonly sinceMs: number } | null = null;
+  #stuck: { readonly sentCount: number; readonly sinceMs: number } | null = null;
   #watchCount = 0;
 
   constructor(wire: CallDeps["wire"], token: string | null, deps: SessionDeps) {
@@ -141,10 +143,9 @@ export class EdgeSession {
     if (this.#isOver) return;
     const { limits, nowMs, isValid } = this.#deps;
     const now = nowMs();
-    const buffered = this.#wire.bufferedBytes();
-    if (buffered === 0) this.#stuck = null;
-    else if (this.#stuck === null || buffered < this.#stuck.bytes)
-      this.#stuck = { bytes: buffered, sinceMs: now };
+    const sentCount = this.#wire.sentCount();
+    if (this.#wire.bufferedBytes() === 0) this.#stuck = null;
+    else if (sentCount !== this.#stuck?.sentCount) this.#stuck = { sentCount, sinceMs: now };
     if (this.#open === null && now - this.#beganMs > HELLO_MS)
       this.end(CLOSE.timeout, "no HELLO came");
     else if (now - this.#heardMs > limits.idleMs) this.end(CLOSE.timeout, "nothing was heard");
@@ -313,14 +314,21 @@ export class EdgeSession {
     const isWatch = request.op === "watch";
     this.#runningCount++;
     if (isWatch) this.#watchCount++;
+    // Downloads are limited by memory instead, so that slow ones keep no other request out.
+    let isCounted = true;
+    const uncount = () => {
+      if (isCounted) this.#runningCount--;
+      isCounted = false;
+    };
     try {
       if (isWatch && this.#watchCount > limits.watchesMax)
         throw tooMany(`more than ${limits.watchesMax} watches`);
       if (!isWatch && this.#runningCount - this.#watchCount > limits.requestsMax)
         throw tooMany(`more than ${limits.requestsMax} requests at once`);
-      const { user, canWrite, scope } = open.identity;
+      const { user, canWrite, scope, expiresMs } = open.identity;
       await serveRequest(request, call, {
-        ...{ watches, limits, memory, user, canWrite },
+        ...{ watches, limits, memory, user, canWrite, expiresMs },
+        onDownload: uncount,
         files: confined(files, scope),
         stalls: this.#stalls,
       });
@@ -330,7 +338,7 @@ export class EdgeSession {
       else call.fail(this.#failure(error));
     } finally {
       if (isWatch) this.#watchCount--;
-      this.#runningCount--;
+      uncount();
       if (this.#calls.get(call.id) === call) this.#calls.delete(call.id);
     }
   }

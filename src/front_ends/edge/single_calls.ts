@@ -37,8 +37,8 @@ export function leaderCalls(
       return confined(all, scope).status(user, path);
     },
     async read({ token, signal }, request) {
-      const { user, scope } = identify(token);
-      return openRead(request, { files: confined(all, scope), memory, user, signal });
+      const { user, scope, expiresMs } = identify(token);
+      return openRead(request, { files: confined(all, scope), memory, user, expiresMs, signal });
     },
   };
 }

@@ -111,6 +111,8 @@ export type ReadHead = {
   readonly version?: string;
   /** By lower-case name. User metadata begins with `x-amz-meta-`. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** The store has not told the headers, so an answer without them must not be cached. */
+  readonly lacksHeaders?: boolean;
   /** No data follows: these hold the beginning of the range, in order. */
   readonly places?: readonly Place[];
 };

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { ignoring } from "../../base/common/errors.ts";
+import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
 import { typeByExtension } from "../../base/common/media_types.ts";
 import {
   CONTENT_HEADERS,
@@ -25,21 +25,25 @@ const isDescribedByBucket = (status: FileStatus) =>
 const isStored = ({ isPersisted, storedRevision }: FileStatus) =>
   isPersisted || storedRevision !== null;
 
-/** For GET and HEAD. Cached bytes are served without them while the bucket does not answer. */
+/** For GET and HEAD. Null while the bucket does not answer; cached bytes are served anyway. */
 export async function storedHeaders(
   files: FileSystem,
   status: FileStatus,
   cache: HeaderCache,
-): Promise<ObjectHeaders> {
+): Promise<ObjectHeaders | null> {
   if (!isDescribedByBucket(status)) return NO_HEADERS;
   if (!isStored(status)) return typeByExtension(status.path);
   const version = `${status.id} ${status.ufsFingerprint}`;
   const known = cache.get(version);
   if (known !== undefined) return known;
-  const headers = await files.bucketHeaders.get(status, { isExact: false }).catch(ignoring());
+  const headers = await files.bucketHeaders
+    .get(status, { isExact: false })
+    .catch((error: unknown) =>
+      isRockpoolError(error, "UNAVAILABLE") ? null : (ignoring()(error) ?? NO_HEADERS),
+    );
   // None come while the object is being renamed.
   if (headers !== null && headers.size > 0) cache.set(version, headers);
-  return headers ?? NO_HEADERS;
+  return headers;
 }
 
 /**

@@ -23,7 +23,7 @@ export type FileDeps = {
   readonly client: () => Promise<FileSystem>;
   readonly reader: Pick<ClusterReader, "read">;
   /** Signs the URL of a block at a web port; null when the cluster has no secret. */
-  readonly urlOf: ((web: string, blockId: bigint) => string) | null;
+  readonly urlOf: ((web: string, blockId: bigint, expiresMs?: number) => string) | null;
 };
 
 /** The status of a file in the form that the client library gets from masters. */
@@ -73,12 +73,12 @@ export class OpenEdgeFile implements EdgeFile {
     this.#headers = headers;
   }
 
-  async headers(): Promise<Readonly<Record<string, string>>> {
+  async headers(): Promise<Readonly<Record<string, string>> | null> {
     const file = this.#file;
-    if (!file.xattr.has(ATTRIBUTE))
-      return Object.fromEntries(
-        await storedHeaders(await this.#deps.client(), file, this.#headers),
-      );
+    if (!file.xattr.has(ATTRIBUTE)) {
+      const stored = await storedHeaders(await this.#deps.client(), file, this.#headers);
+      return stored && Object.fromEntries(stored);
+    }
     const { headers, meta } = decodeAttributes(file.xattr);
     const metadata = Object.entries(meta).map(([name, value]) => [META + name, value]);
     return { ...headers, ...Object.fromEntries(metadata) };
@@ -88,26 +88,32 @@ export class OpenEdgeFile implements EdgeFile {
     return this.#deps.reader.read(this.#file, offsetBytes, lengthBytes, signal);
   }
 
-  places(): EdgePlaces {
+  places(expiresMs?: number): EdgePlaces {
     const { status } = this;
     if (this.#deps.urlOf === null)
       return { status, blocks: [{ offset: 0, length: status.lengthBytes, urls: [] }] };
     const blocks = this.#file.blocks.map((block) => ({
       offset: block.offsetBytes,
       length: block.lengthBytes,
-      urls: this.#holderUrls(block),
+      urls: this.#holderUrls(block, expiresMs),
     }));
     return { status, blocks };
   }
 
-  async placesOf(offsetBytes: number, lengthBytes: number): Promise<readonly Place[]> {
+  async placesOf(
+    offsetBytes: number,
+    lengthBytes: number,
+    expiresMs?: number,
+  ): Promise<readonly Place[]> {
     const { blocks, blockSizeBytes } = this.#file;
     const places: Place[] = [];
     for (let at = offsetBytes; at < offsetBytes + lengthBytes; ) {
       const block = blocks[Math.floor(at / blockSizeBytes)];
       if (block === undefined) break;
       const isCached = block.locations.length > 0;
-      const urls = isCached ? this.#holderUrls(block) : await this.#ownerUrls(block);
+      const urls = isCached
+        ? this.#holderUrls(block, expiresMs)
+        : await this.#ownerUrls(block, expiresMs);
       if (urls.length === 0) break;
       const start = at % blockSizeBytes;
       const length = Math.min(blockSizeBytes - start, offsetBytes + lengthBytes - at);
@@ -118,17 +124,17 @@ export class OpenEdgeFile implements EdgeFile {
   }
 
   /** Replicas take turns at being the first. */
-  #holderUrls({ id, locations }: FileBlock): string[] {
+  #holderUrls({ id, locations }: FileBlock, expiresMs?: number): string[] {
     const { urlOf } = this.#deps;
     if (urlOf === null || locations.length === 0) return [];
-    const urls = locations.map(({ address }) => urlOf(webOf(address), id));
+    const urls = locations.map(({ address }) => urlOf(webOf(address), id, expiresMs));
     return [...urls.splice(randomInt(urls.length)), ...urls];
   }
 
-  async #ownerUrls({ id }: FileBlock): Promise<string[]> {
+  async #ownerUrls({ id }: FileBlock, expiresMs?: number): Promise<string[]> {
     const { urlOf, client } = this.#deps;
     if (urlOf === null || !this.#file.isPersisted) return [];
     const owner = await (await client()).ownerOf(id);
-    return owner === undefined ? [] : [`${urlOf(webOf(owner), id)}&fetch=1`];
+    return owner === undefined ? [] : [`${urlOf(webOf(owner), id, expiresMs)}&fetch=1`];
   }
 }
