@@ -42,7 +42,7 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
     await shows("/later", "x");
     assert.notEqual(await text("/patched").catch(() => null), "baa");
     const sparse = await open(at("/sparse"), "w");
-    await sparse.write("x", 2);
+    for (const pass of ["x", "y"]) await sparse.write(pass, 2);
     await mounted.cluster.until(
       "others can write to it",
       async () => (await mounted.files.getStatus("/sparse")).isCompleted,

@@ -157,8 +157,18 @@ export class Draft {
   noteSeek(startBytes: number, endBytes: number): void {
     this.isSequential = false;
     if (!this.isNew) return;
-    const sentBytes = (this.stream ?? this.#base)?.lengthBytes ?? 0;
-    this.hasOverwritten ||= startBytes < sentBytes || this.buffer.overlaps(startBytes, endBytes);
+    this.hasOverwritten ||=
+      startBytes < this.#sentBytes || this.buffer.overlaps(startBytes, endBytes);
+  }
+
+  /** For a new file. */
+  get hasHoles(): boolean {
+    const endBytes = this.buffer.lengthOver(this.#sentBytes);
+    return endBytes > this.#sentBytes && !this.buffer.covers(this.#sentBytes, endBytes);
+  }
+
+  get #sentBytes(): number {
+    return (this.stream ?? this.#base)?.lengthBytes ?? 0;
   }
 
   /** @param known the latest status, whose changes have come before this one */

@@ -539,14 +539,15 @@ export class OpenFile implements OpenVersion {
   /** A timer may only add bytes to a file. It never replaces the old version by a partial one. */
   #mayBeFollowed(draft: Draft): boolean {
     // Other hosts may wait to fill the holes of a new file.
-    if (draft.isNew) return draft.isSequential || !draft.hasOverwritten;
+    if (draft.isNew) return draft.isSequential || !draft.hasOverwritten || draft.hasHoles;
     const isRewrite = draft.isWhole && this.status.lengthBytes > 0;
     return draft.isSequential && (!isRewrite || this.#parts.followsRewrites);
   }
 
   /** Shows a log to other hosts. A file that grows fast, or is large, waits for its close. */
   #commitLater(draft: Draft): void {
-    if (this.#timer !== undefined || !this.#mayBeFollowed(draft)) return;
+    // The write that follows may leave a hole in a new file.
+    if (this.#timer !== undefined || !(draft.isNew || this.#mayBeFollowed(draft))) return;
     const beforeBytes = this.lengthBytes;
     const commit = async () => {
       if (this.#draft !== draft) return;

@@ -108,6 +108,10 @@ export class WriteBuffer {
     return touching.some(({ start, end }) => start < endBytes && end > startBytes);
   }
 
+  covers(startBytes: number, endBytes: number): boolean {
+    return this.#ranges.some(({ start, end }) => start <= startBytes && end >= endBytes);
+  }
+
   lengthOver(baseBytes: number): number {
     return Math.max(Math.min(baseBytes, this.#truncatedBytes), this.#lengthMinBytes);
   }
