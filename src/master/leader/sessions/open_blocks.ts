@@ -18,8 +18,9 @@ export class OpenBlocks {
   readonly #reports = new Map<bigint, Report>();
   /** The union of the reports, made when it is needed. */
   #open: Set<BlockId> | "unknown" | null = null;
-  /** Blocks that were removed, by sweep; the newest first. */
-  #removed: Set<BlockId>[] = [new Set()];
+  /** Blocks that were removed, each with the count of sweeps before that; the oldest first. */
+  readonly #removed = new Map<BlockId, number>();
+  #sweepCount = 0;
 
   report(sessionId: bigint, blockIds: readonly BlockId[] | null): void {
     this.#reports.set(sessionId, { blockIds, ageSweeps: 0 });
@@ -29,25 +30,32 @@ export class OpenBlocks {
   forget(sessionId: bigint): void {
     if (!this.#reports.delete(sessionId)) return;
     this.#open = null;
-    if (this.#reports.size === 0) this.#removed = [new Set()];
+    if (this.#reports.size === 0) this.#removed.clear();
   }
 
   removed(blockIds: readonly BlockId[]): void {
     if (this.#reports.size === 0) return;
-    for (const id of blockIds) this.#removed[0]?.add(id);
+    for (const id of blockIds) {
+      this.#removed.delete(id);
+      this.#removed.set(id, this.#sweepCount);
+    }
   }
 
   sweep(): void {
     let silentSweeps = 0;
     for (const report of this.#reports.values())
       silentSweeps = Math.max(silentSweeps, report.ageSweeps++);
-    this.#removed = [new Set(), ...this.#removed.slice(0, GRACE_SWEEPS - 1 + silentSweeps)];
+    this.#sweepCount++;
+    for (const [id, sweep] of this.#removed) {
+      if (this.#sweepCount - sweep < GRACE_SWEEPS + silentSweeps) break;
+      this.#removed.delete(id);
+    }
   }
 
   mayBeOpen(blockId: BlockId): boolean {
     this.#open ??= this.#union();
     if (this.#open === "unknown" || this.#open.has(blockId)) return true;
-    return this.#removed.some((blocks) => blocks.has(blockId));
+    return this.#removed.has(blockId);
   }
 
   #union(): Set<BlockId> | "unknown" {
