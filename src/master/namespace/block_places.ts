@@ -7,8 +7,10 @@
  * out.
  * @module
  */
+
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { ignoring } from "../../base/common/errors.ts";
+import { forEachLimited, takeUntil } from "../../base/world/concurrency.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsPlace, UnderFileSystem } from "../../ufs/under_file_system.ts";
@@ -77,17 +79,16 @@ export class BlockPlaces {
     }
     if (asks.length === 0) return;
     let isOver = false;
-    const next = asks.values();
-    const hand = async () => {
-      for (const { info, store } of next) {
-        if (isOver) return;
+    const asking = forEachLimited(
+      takeUntil(asks, () => isOver),
+      AT_ONCE,
+      async ({ info, store }) => {
         const places = await this.#placesOf(info, store);
         // The caller has the infos already when the store answers too late.
         if (!isOver) addHosts(info, places);
-      }
-    };
-    const hands = Array.from({ length: Math.min(AT_ONCE, asks.length) }, hand);
-    await orTimeout(Promise.all(hands), WAIT_MAX_MS, this.#parts.world);
+      },
+    );
+    await orTimeout(asking, WAIT_MAX_MS, this.#parts.world);
     isOver = true;
   }
 

@@ -6,12 +6,14 @@
  * rename, both by rsync and with tar; a folder is copied file by file.
  * @module
  */
+
 import { accessSync, constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { basename, delimiter, dirname, join } from "node:path";
 import { quote } from "../../base/common/quote.ts";
+import { mapLimited } from "../../base/world/concurrency.ts";
 import { Archive, asPattern } from "./archive.ts";
-import { type HostOutcome, inParallel } from "./group.ts";
+import type { HostOutcome } from "./group.ts";
 import { type HostResult, type HostRunner, runProgram } from "./host_runner.ts";
 import type { HostEntry } from "./hosts_file.ts";
 import { ARRIVED, rsyncHost, shellScript } from "./remote_shell.ts";
@@ -136,7 +138,7 @@ async function copyTo(
 /** @returns one result for each host except this one */
 export async function copyToHosts(options: CopyOptions): Promise<readonly HostOutcome[]> {
   const { runner, hosts, path, own = [], say } = options;
-  const isLocal = await inParallel(hosts, COPIES_AT_ONCE, (entry) => runner.isLocal(entry));
+  const isLocal = await mapLimited(hosts, COPIES_AT_ONCE, (entry) => runner.isLocal(entry));
   const others = hosts.filter((_, at) => isLocal[at] !== true);
   const leftOut = await hostsLeftOut(runner, others, path);
   const archive = new Archive(path, own);
@@ -147,7 +149,7 @@ export async function copyToHosts(options: CopyOptions): Promise<readonly HostOu
     const line = isOk ? `${result.stdout}: ${path}` : `[ FAILED ] not copied: ${why}`;
     return { entry, result, isOk, line };
   };
-  return inParallel(others, COPIES_AT_ONCE, async (entry) => {
+  return mapLimited(others, COPIES_AT_ONCE, async (entry) => {
     const outcome = leftOut.find((one) => one.entry === entry) ?? (await copy(entry));
     await say(`${entry.host}: ${outcome.line}`);
     return outcome;

@@ -3,6 +3,7 @@
  * errors at the end.
  * @module
  */
+import { mapLimited } from "../../base/world/concurrency.ts";
 import type { HostResult, HostRunner } from "./host_runner.ts";
 import { type HostEntry, hostKey } from "./hosts_file.ts";
 
@@ -19,23 +20,6 @@ export type HostOutcome = {
   /** The result in one line. */
   readonly line: string;
 };
-
-/**
- * Calls `act` for each item, at most `limit` at a time; returns the results in the items' order.
- */
-export async function inParallel<T, R>(
-  items: readonly T[],
-  limit: number,
-  act: (item: T) => Promise<R>,
-): Promise<readonly R[]> {
-  const answers = new Array<R>(items.length);
-  const queue = items.entries();
-  const lane = async () => {
-    for (const [at, item] of queue) answers[at] = await act(item);
-  };
-  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, lane));
-  return answers;
-}
 
 function linesOf(text: string): readonly string[] {
   return text
@@ -70,7 +54,7 @@ export type GroupRun = {
 };
 
 export async function runOnHosts(run: GroupRun): Promise<readonly HostOutcome[]> {
-  return inParallel(run.hosts, HOSTS_AT_ONCE, async (entry) => {
+  return mapLimited(run.hosts, HOSTS_AT_ONCE, async (entry) => {
     const { timeoutMs } = run;
     const result = await run.runner.run(
       entry,

@@ -4,7 +4,7 @@ import { hostname, tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setVariable } from "../../base/world/variables_fixture.ts";
-import { failureLines, inParallel, runOnHosts, summaryLine } from "./group.ts";
+import { failureLines, runOnHosts, summaryLine } from "./group.ts";
 import { HostRunner, isThisHost } from "./host_runner.ts";
 import { parseHost } from "./hosts_file.ts";
 
@@ -123,17 +123,4 @@ test("summaryLine() returns the verdict, or why a host was not reached", () => {
     summaryLine({ ...result, exitCode: 0, stdout: "Found 1\nSuccessfully\n" }),
     "Successfully",
   );
-});
-
-test("inParallel() keeps the order, and never exceeds its limit", async () => {
-  let underWay = 0;
-  let most = 0;
-  const answers = await inParallel([5, 1, 4, 2, 3], 2, async (item) => {
-    most = Math.max(most, ++underWay);
-    await new Promise(setImmediate);
-    underWay--;
-    return item * 10;
-  });
-  assert.deepEqual(answers, [50, 10, 40, 20, 30]);
-  assert.equal(most, 2);
 });

@@ -3,12 +3,14 @@
  * would cut the files that are being read here.
  * @module
  */
+
 import { randomUUID } from "node:crypto";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../base/common/errors.ts";
 import { quote } from "../../base/common/quote.ts";
-import { type HostOutcome, inParallel } from "./group.ts";
+import { mapLimited } from "../../base/world/concurrency.ts";
+import type { HostOutcome } from "./group.ts";
 import type { HostRunner } from "./host_runner.ts";
 import type { HostEntry } from "./hosts_file.ts";
 import { ARRIVED, shellScript } from "./remote_shell.ts";
@@ -37,7 +39,7 @@ export async function hostsLeftOut(
   if (others.length === 0 || !makeMark(mark)) return [];
   const look = `if [ -e ${quote(mark)} ]; then echo ${quote(SHARES)}; fi`;
   try {
-    const found = await inParallel(others, HOSTS_AT_ONCE, async (entry) => {
+    const found = await mapLimited(others, HOSTS_AT_ONCE, async (entry) => {
       const result = await runner.script(entry, shellScript([`echo ${quote(ARRIVED)}`, look]));
       const { exitCode, trouble, stdout } = result;
       const isOk = exitCode === 0 && trouble === null;

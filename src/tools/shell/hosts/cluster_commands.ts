@@ -6,18 +6,14 @@
  * the end the failed hosts with their errors. The exit code is not 0 if one failed.
  * @module
  */
+
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { journalMembership } from "../../../base/conf/cluster.ts";
 import { formatHostPort } from "../../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../../base/conf/master_keys.ts";
+import { mapLimited } from "../../../base/world/concurrency.ts";
 import { configurationDigest } from "../../launch/configuration_digest.ts";
-import {
-  failureLines,
-  type HostOutcome,
-  inParallel,
-  runOnHosts,
-  summaryLine,
-} from "../../launch/group.ts";
+import { failureLines, type HostOutcome, runOnHosts, summaryLine } from "../../launch/group.ts";
 import { type HostResult, type HostRunner, isThisHost } from "../../launch/host_runner.ts";
 import type { HostEntry } from "../../launch/hosts_file.ts";
 import { type RollingMaster, rollingRestart } from "../../local/rolling.ts";
@@ -166,7 +162,7 @@ type MasterFacts = {
  * is unset.
  */
 async function localNames(names: readonly string[]): Promise<ReadonlySet<string>> {
-  const isLocal = await inParallel(names, 8, (host) =>
+  const isLocal = await mapLimited(names, 8, (host) =>
     isThisHost({ host, user: null, sshPort: null }),
   );
   return new Set(names.filter((_, at) => isLocal[at]));
@@ -218,7 +214,7 @@ export async function restartRolling(session: Session, mainScript: string): Prom
     const words = ["process", "monitor", "master", "--json", ...definitions];
     return parseFacts(await runner.run(entry, words), entry.host);
   };
-  const facts = await inParallel(hosts, hosts.length, ask);
+  const facts = await Promise.all(hosts.map(ask));
   const masters = hosts.map((entry, at): RollingMaster => {
     const { host } = entry;
     return {

@@ -2,6 +2,7 @@
  * Brings certificates and keys to the hosts of a cluster, and reads what they have.
  * @module
  */
+
 import { X509Certificate } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import { messageOf } from "../../../base/common/errors.ts";
 import { quote } from "../../../base/common/quote.ts";
 import { SecurityKeys } from "../../../base/conf/security_keys.ts";
+import { mapLimited } from "../../../base/world/concurrency.ts";
 import { replaceFile } from "../../../base/world/replace_file.ts";
 import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../../network/tls/certificates.ts";
 import { type KeyPair, makeCertificate } from "../../../network/tls/openssl.ts";
@@ -20,7 +22,6 @@ import {
   SECRETS_FILE,
 } from "../../../network/tls/sealed_options.ts";
 import { sendFolder } from "../../launch/copy_files.ts";
-import { inParallel } from "../../launch/group.ts";
 import type { HostResult, HostRunner } from "../../launch/host_runner.ts";
 import { type HostEntry, hostKey } from "../../launch/hosts_file.ts";
 import { ARRIVED, shellScript } from "../../launch/remote_shell.ts";
@@ -126,7 +127,7 @@ export async function secretsOf(
 ): Promise<Pick<Order, "secrets" | "unread">> {
   const path = join(folder, SECRETS_FILE);
   const unread = new Map<string, string>();
-  const there = await inParallel(hosts, HOSTS_AT_ONCE, async (entry) => {
+  const there = await mapLimited(hosts, HOSTS_AT_ONCE, async (entry) => {
     try {
       return keysIn(await fileOn(runner, entry, path), path);
     } catch (error) {
@@ -159,7 +160,7 @@ export async function onAllHosts(
   work: (entry: HostEntry) => Promise<string>,
 ): Promise<boolean> {
   const hosts = allHosts(session);
-  const results = await inParallel(hosts, HOSTS_AT_ONCE, async (entry) => {
+  const results = await mapLimited(hosts, HOSTS_AT_ONCE, async (entry) => {
     try {
       await say(session.console, `${entry.host}: ${await work(entry)}`);
       return true;

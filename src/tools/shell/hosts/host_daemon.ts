@@ -296,7 +296,12 @@ export class HostDaemon {
       ...{ timeoutMs: STOP_WITHIN_MS, isSoft, signal: this.#console.signal },
       drain: { logFile: this.logFile, onReport },
     });
-    if (result === "notSignalled") return 0;
+    if (result === "notSignalled" && isRunning(identity))
+      throw new RockpoolError(
+        "PERMISSION_DENIED",
+        `The ${this.kind} process ${identity.pid} belongs to another user`,
+        "Stop it as that user, or as root",
+      );
     if (result === "hangs")
       throw new RockpoolError(
         "DEADLINE_EXCEEDED",
@@ -304,6 +309,6 @@ export class HostDaemon {
         "Stop it without -s to have it killed",
       );
     this.#pidFile.forget(noted);
-    return 1;
+    return result === "notSignalled" ? 0 : 1;
   }
 }

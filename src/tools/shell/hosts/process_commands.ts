@@ -102,13 +102,11 @@ async function startAlone(
     await daemon.start(script, kind === "master" ? backupOf(session, given) : null);
     await say(console, `${green(console, "[ OK ]")} The ${kind} process is in a healthy state`);
   } catch (error) {
-    const remedy = error instanceof RockpoolError ? `\n${error.remedy}` : "";
+    const seeLog = `See ${daemon.logFile}`;
+    const hasRemedy = error instanceof RockpoolError && error.remedy !== seeLog;
+    const remedy = hasRemedy ? `\n${error.remedy}` : "";
     await say(console, `${red(console, "[ FAILED ]")} ${messageOf(error)}${remedy}`.trimEnd());
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      `The ${kind} is not in service`,
-      `See ${daemon.logFile}`,
-    );
+    throw new RockpoolError("UNAVAILABLE", `The ${kind} is not in service`, seeLog);
   }
 }
 
