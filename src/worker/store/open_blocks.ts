@@ -8,14 +8,17 @@ import type { BlockId } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { OpenBlock } from "./block_reader.ts";
+import type { PageWriter } from "./partial_files.ts";
 
-/** Files kept open without a reader: well below the system's usual limit of 1024 descriptors. */
+/** Blocks kept open without a reader, with up to three of the usual 1024 descriptors each. */
 const IDLE_MAX = 128;
 
 export type OpenHandle = {
   readonly entry: BlockEntry;
   readonly opening: Promise<OpenBlock>;
   users: number;
+  /** That of a partial block, from its first write on. */
+  writer?: PageWriter;
 };
 
 export class OpenBlocks {
@@ -89,5 +92,5 @@ export class OpenBlocks {
 
 async function closeHandle(handle: OpenHandle): Promise<void> {
   const { file } = await handle.opening;
-  await file.close();
+  await Promise.all([file.close(), handle.writer?.close()]);
 }

@@ -16,7 +16,7 @@ import type { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
 import { unlessOfDisk } from "./disk.ts";
 import type { FileRemovals } from "./file_removals.ts";
-import type { OpenBlocks } from "./open_blocks.ts";
+import type { OpenBlocks, OpenHandle } from "./open_blocks.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import { PageSet } from "./partial_files.ts";
 import type { Reservation, Reservations } from "./reservations.ts";
@@ -115,7 +115,7 @@ export class PartialBlocks {
       if (pages.isExtra !== true) tiers.setExtra(entry, false);
       // Readers share this open file, so none looks for it by its name while it is renamed.
       const { handle, open: block } = await open.acquire(entry);
-      return await this.#fill(entry, block.checksums, pages).finally(() => open.release(handle));
+      return await this.#fill(handle, block.checksums, pages).finally(() => open.release(handle));
     } catch (error) {
       const isIntact =
         isRockpoolError(error, "RESOURCE_EXHAUSTED") && entry.lengthBytes % pages.blockBytes > 0;
@@ -157,7 +157,8 @@ export class PartialBlocks {
     return entry;
   }
 
-  async #fill(entry: BlockEntry, checksums: PageChecksums, { startBytes, pieces }: Pages) {
+  async #fill(handle: OpenHandle, checksums: PageChecksums, { startBytes, pieces }: Pages) {
+    const { entry } = handle;
     const lengthBytes = lengthOfAll(pieces);
     const { tiers, directories, reservations } = this.#parts;
     const cached = this.#pages.get(entry);
@@ -167,9 +168,10 @@ export class PartialBlocks {
     const growth = reservations.beside(entry);
     try {
       await reservations.extend(growth, lengthBytes);
-      const crcs = await reservations.fit(growth, lengthBytes, () =>
-        files.write(firstPage, pieces),
-      );
+      const crcs = await reservations.fit(growth, lengthBytes, async () => {
+        handle.writer ??= await files.openWriter();
+        return handle.writer.write(firstPage, pieces);
+      });
       checksums.crcs.set(crcs, firstPage);
       for (const at of crcs.keys()) cached.add(firstPage + at);
       growth.bytes -= cached.bytes - entry.lengthBytes;

@@ -96,6 +96,35 @@ export function decodePageTable(bytes: Uint8Array): PageTable {
   return { pages, checksums: { blockId: table.readBigUInt64LE(8), lengthBytes, crcs } };
 }
 
+export class PageWriter {
+  readonly #id: BlockId;
+  readonly #data: DiskFile;
+  readonly #table: DiskFile;
+
+  constructor(id: BlockId, data: DiskFile, table: DiskFile) {
+    this.#id = id;
+    this.#data = data;
+    this.#table = table;
+  }
+
+  /** Writes whole pages. @returns their checksums */
+  async write(firstPage: number, pieces: readonly Payload[]): Promise<Uint32Array> {
+    const builder = new PageChecksumBuilder();
+    for (const piece of pieces) {
+      await this.#data.write(piece.bytes, firstPage * PAGE_BYTES + builder.lengthBytes);
+      builder.append(piece);
+    }
+    const { crcs } = builder.finish(this.#id);
+    const entries = dataPlane().kernel.encodePageTable(crcs);
+    await this.#table.write(entries, HEADER_BYTES + PAGE_ENTRY_BYTES * firstPage);
+    return crcs;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#data.close(), this.#table.close()]);
+  }
+}
+
 type Paths = { readonly data: string; readonly table: string };
 
 export class PartialFiles {
@@ -115,22 +144,14 @@ export class PartialFiles {
     await this.#using(this.#paths.data, "create", (file) => file.truncate(blockBytes));
   }
 
-  /** Writes whole pages. @returns their checksums */
-  async write(firstPage: number, pieces: readonly Payload[]): Promise<Uint32Array> {
-    const builder = new PageChecksumBuilder();
-    const { data, table } = this.#paths;
-    await this.#using(data, "reuse", async (file) => {
-      for (const piece of pieces) {
-        await file.write(piece.bytes, firstPage * PAGE_BYTES + builder.lengthBytes);
-        builder.append(piece);
-      }
-    });
-    const { crcs } = builder.finish(this.#id);
-    const entries = dataPlane().kernel.encodePageTable(crcs);
-    await this.#using(table, "reuse", (file) =>
-      file.write(entries, HEADER_BYTES + PAGE_ENTRY_BYTES * firstPage),
-    );
-    return crcs;
+  async openWriter(): Promise<PageWriter> {
+    const data = await this.#disk.open(this.#paths.data, "reuse");
+    try {
+      return new PageWriter(this.#id, data, await this.#disk.open(this.#paths.table, "reuse"));
+    } catch (error) {
+      await data.close();
+      throw error;
+    }
   }
 
   sync(): Promise<void> {
