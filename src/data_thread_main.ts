@@ -4,7 +4,7 @@
  */
 
 import { READ_PAGES } from "./daemon/local_blocks.ts";
-import { PAGE_CRCS } from "./data_plane/data_plane.ts";
+import { JOIN, PAGE_CRCS } from "./data_plane/data_plane.ts";
 import { HTTP_CONNECTIONS } from "./data_plane/http_threads.ts";
 import { serveMainThread } from "./data_plane/thread_host.ts";
 import { PING } from "./data_plane/thread_protocol.ts";
@@ -13,8 +13,9 @@ import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
 import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
 import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
+import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
 
 serveMainThread(
-  [PING, PAGE_CRCS, READ_PAGES, WRITE_ANSWER, SHA_256],
-  [CLIENT_CONNECTION, SERVER_CONNECTIONS, HTTP_CONNECTIONS, STORE_CONNECTION],
+  [PING, PAGE_CRCS, JOIN, READ_PAGES, WRITE_ANSWER, SHA_256],
+  [CLIENT_CONNECTION, SERVER_CONNECTIONS, HTTP_CONNECTIONS, STORE_CONNECTION, LEAN_CONNECTION],
 );

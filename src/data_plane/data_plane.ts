@@ -12,10 +12,11 @@ import type { BlockKernel, Flavour } from "../base/kernels/block_kernel.ts";
 import { JS_BLOCK_KERNEL } from "../base/kernels/block_kernel_js.ts";
 import { REGION_BYTES, WasmBlockKernel } from "../base/kernels/block_kernel_wasm.ts";
 import { noMemory } from "../base/kernels/checked_kernels.ts";
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { Arena, arenaBytesOf, UNIT_BYTES } from "./arena.ts";
 import { BufferPool } from "./buffer_pool.ts";
 import { DataThread, type ThreadOptions } from "./data_thread.ts";
-import type { Payload } from "./payload.ts";
+import { lengthOfAll, type Payload } from "./payload.ts";
 import type { SharedMemory, Task } from "./thread_protocol.ts";
 import { PING } from "./thread_protocol.ts";
 
@@ -40,6 +41,18 @@ export type DataPlaneOptions = {
 export const PAGE_CRCS: Task<[Payload], Uint32Array> = {
   name: "pageCrcs",
   run: (kernel, { bytes }) => kernel.pageCrcs(bytes),
+};
+
+export const JOIN: Task<[readonly Payload[], Payload], Uint32Array> = {
+  name: "join",
+  run(kernel, pieces, { bytes }) {
+    let at = 0;
+    for (const piece of pieces) {
+      copyBytes(piece.bytes, bytes, at);
+      at += piece.length;
+    }
+    return kernel.pageCrcs(bytes);
+  },
 };
 
 export class DataPlane {
@@ -123,6 +136,14 @@ export class DataPlane {
   async crcsOf(payload: Payload): Promise<Uint32Array> {
     payload.crcs ??= await this.run(payload, PAGE_CRCS, payload);
     return payload.crcs;
+  }
+
+  /** Makes one payload with checksums of consecutive pieces. Several are copied. */
+  async joinWithCrcs(pieces: readonly Payload[]): Promise<Payload> {
+    const only = pieces.length === 1 ? pieces[0] : undefined;
+    using joined = only?.slice() ?? this.pool.allocate(lengthOfAll(pieces));
+    joined.crcs = await (only ? this.crcsOf(joined) : this.run(joined, JOIN, pieces, joined));
+    return joined.slice();
   }
 
   /** @param peer "host:port" */

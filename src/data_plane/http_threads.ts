@@ -29,7 +29,7 @@ export async function serveOnThreads(
   // Their types differ by event.
   const listeners = server.listeners("connection") as ((socket: ThreadSocket) => void)[];
   const connected: Events["connected"] = (endpoint, remoteAddress, standing) => {
-    const socket = withStanding(new ThreadSocket(endpoint, { remoteAddress }), standing);
+    const socket = withStanding(new ThreadSocket(endpoint, remoteAddress), standing);
     for (const listener of listeners) listener.call(server, socket);
   };
   const remotes = threads.map((one) => one.open(HTTP_CONNECTIONS, options).listen({ connected }));
@@ -53,7 +53,7 @@ export const HTTP_CONNECTIONS: Service<Options, Commands, Events> = {
     const take = (socket: Socket) => {
       const endpoint = main.link.endpoint<SocketEvents, SocketCommands>();
       main.send("connected", endpoint.opposite, socket.remoteAddress ?? "", standingOf(socket));
-      new SocketRelay(endpoint, () => socket);
+      new SocketRelay(endpoint, socket);
     };
     const door = tls === undefined ? null : new Door({ tls, take, ...options });
     main.listen({

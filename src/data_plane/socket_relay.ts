@@ -2,9 +2,8 @@
  * The data thread's side of a ThreadSocket.
  * @module
  */
-import type { OnReadOpts, Socket } from "node:net";
+import type { Socket } from "node:net";
 import { codeOf } from "../base/common/errors.ts";
-import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import type { Endpoint } from "./link.ts";
 import { lengthOfAll, Payload } from "./payload.ts";
 import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
@@ -15,31 +14,16 @@ const WAITING_BYTES_MAX = 512 * 1024;
 const REPORTED_BYTES = 512 * 1024;
 const DRAIN_TIMEOUT_MS = 10_000;
 const KEEPALIVE_MS = 60_000;
-const SCRATCH = Buffer.allocUnsafeSlow(64 * 1024);
 
 export class SocketRelay {
   readonly #main: Endpoint<SocketEvents, SocketCommands>;
   readonly #socket: Socket;
   /** Received bytes that the main thread has not asked for yet. */
-  #waiting: Buffer[] = [];
+  readonly #waiting: Buffer[] = [];
   #wantsData = false;
-  #target: Payload | null = null;
-  /** Whether the main thread has bodies read in place. */
-  #hasTargets = false;
-  #filledBytes = 0;
   #unreportedBytes = 0;
 
-  /** @param open a socket that is being made should take the option, and then reads in place */
-  constructor(main: Endpoint<SocketEvents, SocketCommands>, open: (onread: OnReadOpts) => Socket) {
-    const socket = open({
-      buffer: () => this.#target?.bytes.subarray(this.#filledBytes) ?? SCRATCH,
-      callback: (count, into) => {
-        if (into === SCRATCH) this.#receive(Buffer.from(SCRATCH.subarray(0, count)));
-        else this.#noteFilled(count);
-        // The body after a head stays in the kernel until its target is known.
-        return !this.#hasTargets || this.#waiting.length === 0;
-      },
-    });
+  constructor(main: Endpoint<SocketEvents, SocketCommands>, socket: Socket) {
     this.#socket = Object.assign(socket, { allowHalfOpen: true });
     socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
     socket.on("connect", () => main.send("connected"));
@@ -48,7 +32,7 @@ export class SocketRelay {
     socket.on("end", () => this.#flush().send("ended"));
     socket.on("error", (error) => this.#flush().send("failed", error.message, codeOf(error)));
     this.#main = main.listen({
-      read: (target) => this.#read(target),
+      read: () => this.#read(),
       write: (pieces) => this.#write(pieces),
       end: () => socket.end(() => main.send("finished")),
       setTimeout: (timeoutMs) => socket.setTimeout(timeoutMs),
@@ -61,45 +45,23 @@ export class SocketRelay {
     socket.resume();
   }
 
-  #read(target: Payload | null): void {
+  #read(): void {
     if (this.#socket.readableEnded || this.#socket.destroyed) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#target = target?.slice() ?? null;
-    this.#hasTargets ||= target !== null;
-    this.#wantsData = target === null;
+    this.#wantsData = true;
     this.#socket.resume();
-    if (waiting.length > 0) this.#receive(Buffer.concat(waiting));
+    if (this.#waiting.length > 0) this.#receive(Buffer.concat(this.#waiting.splice(0)));
   }
 
   #receive(bytes: Buffer): void {
-    if (this.#target !== null) {
-      const part = bytes.subarray(0, this.#target.length - this.#filledBytes);
-      copyBytes(part, this.#target.bytes, this.#filledBytes);
-      this.#noteFilled(part.length);
-      if (part.length < bytes.length) this.#receive(bytes.subarray(part.length));
-    } else if (this.#wantsData) {
+    if (this.#wantsData) {
       this.#wantsData = false;
       this.#main.send("data", bytes);
     } else if (this.#waiting.push(bytes) && lengthOfAll(this.#waiting) >= WAITING_BYTES_MAX)
       this.#socket.pause();
   }
 
-  #noteFilled(count: number): void {
-    this.#filledBytes += count;
-    if (this.#filledBytes === this.#target?.length) this.#reportFilled();
-  }
-
-  #reportFilled(): void {
-    if (this.#filledBytes > 0) this.#main.send("filled", this.#filledBytes);
-    this.#target?.release();
-    this.#target = null;
-    this.#filledBytes = 0;
-  }
-
   /** Nothing more will be received, so the main thread gets all that has been. */
   #flush(): Endpoint<SocketEvents, SocketCommands> {
-    this.#reportFilled();
     if (this.#waiting.length > 0) this.#main.send("data", Buffer.concat(this.#waiting.splice(0)));
     return this.#main;
   }

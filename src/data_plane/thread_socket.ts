@@ -4,10 +4,8 @@
  * copies. socket_relay.ts is the other side.
  * @module
  */
-import type { OnReadOpts } from "node:net";
 import { Duplex } from "node:stream";
 import { CHUNK_BYTES } from "../base/common/limits.ts";
-import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { dataPlane } from "./current_plane.ts";
 import type { Endpoint } from "./link.ts";
 import { lengthOfAll, Payload, releaseAll } from "./payload.ts";
@@ -16,8 +14,8 @@ import { lengthOfAll, Payload, releaseAll } from "./payload.ts";
 const UNSENT_BYTES_MAX = 2 * CHUNK_BYTES;
 
 export type SocketCommands = {
-  /** Asks for one answer: `filled` if there is a target, else `data`. */
-  read(target: Payload | null): void;
+  /** Asks for one `data`. */
+  read(): void;
   write(pieces: readonly (Uint8Array | Payload)[]): void;
   end(): void;
   /** @param drains whether bytes that count as written are still sent, as a kernel would */
@@ -28,20 +26,11 @@ export type SocketCommands = {
 export type SocketEvents = {
   connected(): void;
   data(bytes: Buffer): void;
-  /** The target is full, or the connection has ended. */
-  filled(lengthBytes: number): void;
   written(lengthBytes: number): void;
   finished(): void;
   ended(): void;
   timeout(): void;
   failed(message: string, code: string): void;
-};
-
-export type ThreadSocketOptions = {
-  /** Left out: the connection is being made. */
-  readonly remoteAddress?: string | undefined;
-  /** As for a socket of Node. A buffer of the pool is filled whole, by the thread. */
-  readonly onread?: OnReadOpts | undefined;
 };
 
 export class ThreadSocket extends Duplex {
@@ -51,69 +40,41 @@ export class ThreadSocket extends Duplex {
   bytesWritten = 0;
   timeout = 0;
   readonly #thread: Endpoint<SocketCommands, SocketEvents>;
-  readonly #onread: OnReadOpts | undefined;
-  /** Where `onread` wants the next bytes. */
-  #target: Uint8Array = Buffer.alloc(0);
   #isReading = false;
   #unsentBytes = 0;
   #onWritable: (() => void) | null = null;
   #onFinished: (() => void) | null = null;
 
-  constructor(thread: Endpoint<SocketCommands, SocketEvents>, options: ThreadSocketOptions) {
-    const isAccepted = options.remoteAddress !== undefined;
+  /** @param remoteAddress left out: the connection is being made */
+  constructor(thread: Endpoint<SocketCommands, SocketEvents>, remoteAddress?: string) {
+    const isAccepted = remoteAddress !== undefined;
     super({ allowHalfOpen: isAccepted });
     this.connecting = !isAccepted;
-    this.remoteAddress = options.remoteAddress;
-    this.#onread = options.onread;
+    this.remoteAddress = remoteAddress;
     this.#thread = thread.listen({
       connected: () => {
         this.connecting = false;
         this.emit("connect");
       },
       data: (bytes) => this.#receive(bytes),
-      filled: (lengthBytes) => this.#receive(lengthBytes),
       written: (lengthBytes) => this.#noteSent(lengthBytes),
       finished: () => this.#onFinished?.(),
       ended: () => this.push(null),
       timeout: () => this.emit("timeout"),
       failed: (message, code) => this.destroy(Object.assign(new Error(message), { code })),
     });
-    if (options.onread === undefined) return;
-    this.#nextTarget(options.onread);
-    this.resume();
   }
 
   override _read(): void {
     if (this.#isReading || this.destroyed) return;
     this.#isReading = true;
-    using target = dataPlane().pool.share(this.#target);
-    this.#thread.send("read", target);
+    this.#thread.send("read");
   }
 
-  /** @param got bytes, or the number of those that the thread has put into the target */
-  #receive(got: Buffer | number): void {
-    const onread = this.#onread;
+  #receive(bytes: Buffer): void {
     this.#isReading = false;
-    this.bytesRead += typeof got === "number" ? got : got.length;
-    if (onread === undefined) this.push(got);
-    else if (typeof got === "number") this.#deliver(onread, got);
-    else
-      for (let at = 0; at < got.length && !this.destroyed; ) {
-        const part = got.subarray(at, at + this.#target.length);
-        copyBytes(part, Payload.of(this.#target).bytes);
-        at += part.length;
-        this.#deliver(onread, part.length);
-      }
-    if (onread !== undefined) this._read();
-  }
-
-  #deliver(onread: OnReadOpts, lengthBytes: number): void {
-    onread.callback(lengthBytes, this.#target);
-    this.#nextTarget(onread);
-  }
-
-  #nextTarget({ buffer }: OnReadOpts): void {
-    this.#target = typeof buffer === "function" ? buffer() : buffer;
+    this.bytesRead += bytes.length;
+    this.push(bytes);
   }
 
   override _writev(chunks: { readonly chunk: Buffer }[], done: () => void): void {

@@ -36,23 +36,23 @@ export function trusting(extraCas: readonly string[]): { readonly secureContext?
   return { secureContext };
 }
 
+export function dialStore({ tls, ...target }: StoreAddress, onread?: OnReadOpts): Socket {
+  return dialSocket(target, (dialed) => {
+    const options = { ...dialed, onread };
+    if (tls === null) return connect(options);
+    return connectTls({ ...options, servername: tls.servername, ...trusting(tls.extraCas) });
+  });
+}
+
 /** Null in a process without data threads. */
-export function connectOnThread(address: StoreAddress, onread?: OnReadOpts): Socket | null {
+export function connectOnThread(address: StoreAddress): Socket | null {
   const thread = dataPlane().nextThread();
   if (thread === null) return null;
-  const socket = new ThreadSocket(thread.open(STORE_CONNECTION, address), { onread });
+  const socket = new ThreadSocket(thread.open(STORE_CONNECTION, address));
   return socket as unknown as Socket; // it has all that Node's HTTP client uses
 }
 
 export const STORE_CONNECTION: Service<StoreAddress, SocketCommands, SocketEvents> = {
   name: "storeConnection",
-  start(main, { tls, ...target }) {
-    new SocketRelay(main, (onread) =>
-      dialSocket(target, (dialed) => {
-        const options = { ...dialed, onread };
-        if (tls === null) return connect(options);
-        return connectTls({ ...options, servername: tls.servername, ...trusting(tls.extraCas) });
-      }),
-    );
-  },
+  start: (main, address) => void new SocketRelay(main, dialStore(address)),
 };

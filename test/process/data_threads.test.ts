@@ -4,7 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -12,6 +15,7 @@ import fc from "fast-check";
 import { blockIdOf } from "../../src/base/common/ids.ts";
 import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../../src/base/common/limits.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { NextChunk } from "../../src/client/write/next_chunk.ts";
 import { dataPlane, useDataPlane } from "../../src/data_plane/current_plane.ts";
 import { DataPlane } from "../../src/data_plane/data_plane.ts";
 import { BlockWorker } from "../../src/network/proto/gen/block_worker.ts";
@@ -19,12 +23,16 @@ import { WorkerControl } from "../../src/network/proto/gen/rockpool_internal.ts"
 import { type Credentials, openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { type ReadMessageInit, readBlockCall } from "../../src/network/rpc/read_messages.ts";
 import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
+import type { LeanConnection } from "../../src/ufs/lean_connection.ts";
+import { LeanConnections } from "../../src/ufs/lean_connections.ts";
+import { directConnector, s3Agents } from "../../src/ufs/s3/s3_agents.ts";
 import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
 import { type Fixture, until, withWorker } from "../../src/worker/worker_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const SCRIPT = pathToFileURL("dist/data_thread.js");
 const USER = { kind: "simple", user: "tester" } as const;
+const LENGTH_0 = { "content-length": 0 };
 const content = randomBytes(13 * CHUNK_BYTES + 17);
 const blockId = blockIdOf(1n, 0);
 const whole = { blockId, length: content.length };
@@ -168,6 +176,56 @@ describe("a worker with data threads", () => {
       call.cancel();
       await until(() => countersOf(fixture).readsActive === 0 && fixture.heldBytes() === 0);
     }));
+
+  test("gets the later bytes of a file in long chunks, which end with their blocks", async () => {
+    const lengths: number[] = [];
+    for (let at = 0; at < content.length; ) {
+      const [next, startBytes] = [new NextChunk(at, 11.5 * CHUNK_BYTES), at];
+      while (!next.isFull && at < content.length)
+        at += next.add(content.subarray(at, at + 700_000));
+      using chunk = await next.take();
+      const expected = content.subarray(startBytes, at);
+      assert.ok(chunk?.bytes.equals(expected));
+      assert.deepEqual(chunk?.crcs, dataPlane().kernel.pageCrcs(expected));
+      lengths.push(Math.round((2 * expected.length) / CHUNK_BYTES) / 2);
+    }
+    assert.deepEqual(lengths, [1, 1, 1, 1, 1, 1, 1, 1, 2, 1.5, 1.5]);
+  });
+
+  test("exchanges ranges and parts with a store, also after aborted and closed connections", async (t) => {
+    const part = content.subarray(0, CHUNK_BYTES);
+    const aborter = new AbortController();
+    const server = createServer(async (request, response) => {
+      const isWhole = part.equals(Buffer.concat(await request.toArray()));
+      if (request.url === "/silent") aborter.abort();
+      else if (request.method === "PUT") response.writeHead(isWhole ? 200 : 400, LENGTH_0).end();
+      else response.writeHead(206, { "content-length": part.length }).end(part);
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close().closeAllConnections());
+    const { port } = server.address() as AddressInfo;
+    const connect = directConnector(s3Agents(1).httpAgent, "127.0.0.1", port) ?? assert.fail();
+    const made: LeanConnection[] = [];
+    const pool = new LeanConnections(() => made[made.push(connect()) - 1] as LeanConnection, 1, 0);
+    const request = { target: "/", headers: { host: "h" }, signal: undefined };
+    const { freeBytes } = dataPlane().pool;
+    const shared = dataPlane().pool.allocate(part.length);
+    for (const into of [shared.bytes, Buffer.alloc(part.length)]) {
+      assert.equal((await pool.get(request, into)).count, part.length);
+      const put = { ...request, headers: { host: "h", "content-length": `${part.length}` } };
+      const { head } = await pool.put(put, [into.subarray(0, 9), into.subarray(9)]);
+      assert.equal(head?.status, 200);
+    }
+    assert.equal(made.length, 1);
+    const silent = { ...request, target: "/silent", signal: aborter.signal };
+    assert.deepEqual(await pool.get(silent, shared.bytes), { head: null, count: 0 });
+    await pool.get(request, shared.bytes);
+    server.closeAllConnections();
+    await until(() => made.every(({ isOpen }) => !isOpen));
+    assert.equal((await pool.get(request, shared.bytes)).count, part.length);
+    shared.release();
+    assert.ok(dataPlane().pool.freeBytes >= freeBytes);
+  });
 
   test("tells members, other clients with TLS and plain ones apart", async (t) => {
     const certificates = await TestCertificates.make();

@@ -2,7 +2,7 @@
  * Writes the bytes of a file to the places that its write type names, and completes it.
  *
  * They go to workers in blocks, to the under store through a worker, or both. Then one worker does
- * both with the same bytes, if it may have the block. Bytes are sent when a chunk of 1 MiB is full,
+ * both with the same bytes, if it may have the block. Bytes are sent when a chunk is full,
  * or at the end. A block is committed as soon as it is full, while the next one fills. Memory: one
  * chunk, what `worker_write.ts` keeps, and the id of each block.
  * @module
@@ -11,15 +11,12 @@
 import type { ServerEncryption } from "../../base/common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { parentOf, parsePath } from "../../base/common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../base/common/quota_error.ts";
 import { decodeReceipt } from "../../base/common/staging.ts";
 import { formatSize } from "../../base/common/units.ts";
 import { blocksForgotten } from "../../base/common/written_file_error.ts";
 import { throwIfAborted } from "../../base/world/waiting.ts";
-import { dataPlane } from "../../data_plane/current_plane.ts";
-import { Gatherer } from "../../data_plane/gatherer.ts";
 import type { WriteRequestCommandInit } from "../../network/proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
 import type { Change } from "../edit/change.ts";
@@ -31,6 +28,7 @@ import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
 import { type DetachedFile, withBlocks } from "./detached_file.ts";
 import { requireEncryption } from "./encrypted_writes.ts";
 import { warnOfFewerCopies } from "./fewer_copies.ts";
+import { NextChunk } from "./next_chunk.ts";
 import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
 
@@ -76,7 +74,7 @@ export class FileWriter {
   #getsIds = true;
   #lengthBytes = 0;
   /** Bytes that wait for more. */
-  #chunk: Gatherer | null = null;
+  #chunk: NextChunk | null = null;
   #sentBytes = 0;
   /** Length for which quotas have room, as far as is known. */
   #roomBytes: number;
@@ -153,26 +151,19 @@ export class FileWriter {
     if (this.#lengthBytes + bytes.length > this.#roomBytes) await this.#findRoom(bytes.length);
     for (let at = 0; at < bytes.length; ) {
       throwIfAborted(this.#cancelled.signal);
-      this.#chunk ??= this.#newChunk();
+      this.#chunk ??= new NextChunk(this.#sentBytes, this.#file.blockSizeBytes);
       at += this.#chunk.add(bytes.subarray(at));
       if (this.#chunk.isFull) await this.sendRest();
     }
     this.#lengthBytes += bytes.length;
   }
 
-  /** A chunk ends with its block. */
-  #newChunk(): Gatherer {
-    const { blockSizeBytes } = this.#file;
-    const bytesMax = Math.min(CHUNK_BYTES, blockSizeBytes - (this.#sentBytes % blockSizeBytes));
-    return new Gatherer(bytesMax);
-  }
-
   /** Sends the bytes that wait for a full chunk. */
   async sendRest(): Promise<void> {
-    using payload = this.#chunk?.take();
+    const next = this.#chunk;
     this.#chunk = null;
-    if (!payload) return;
-    await dataPlane().crcsOf(payload);
+    using payload = next && (await next.take());
+    if (payload === null) return;
     if (this.#sentBytes % this.#file.blockSizeBytes === 0) await this.#joinBlock();
     const chunk = new Chunk(payload.slice());
     this.#sentBytes += chunk.lengthBytes;
@@ -318,7 +309,7 @@ export class FileWriter {
 
   cancel(): void {
     this.#cancelled.abort();
-    this.#chunk?.take()?.release();
+    this.#chunk?.release();
     this.#ufs?.cancel();
     this.#cancelBlocks();
   }

@@ -7,20 +7,28 @@
 import type { Agent as HttpAgent } from "node:http";
 import type { AgentOptions, RequestOptions } from "node:https";
 import { isIP, type OnReadOpts, type Socket } from "node:net";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
-import { connectOnThread, trusting } from "../store_sockets.ts";
+import { type LeanConnection, SocketConnection } from "../lean_connection.ts";
+import { connectOnThread, type StoreAddress, trusting } from "../store_sockets.ts";
+import { LEAN_CONNECTION, ThreadConnection } from "../thread_connection.ts";
 
 /** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
 export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
-  if (!(agent instanceof PlainAgent || agent instanceof SecureAgent)) return null;
+  if (!(agent instanceof ThreadedPlainAgent || agent instanceof ThreadedSecureAgent)) return null;
   const place =
-    agent instanceof SecureAgent
+    agent instanceof ThreadedSecureAgent
       ? { ...agent.options, host, port: port ?? 443, servername: isIP(host) === 0 ? host : "" }
       : { host, port: port ?? 80 };
-  return (onread: OnReadOpts) => {
+  const connect = (onread: OnReadOpts) => {
     const options = { ...place, noDelay: true, onread };
     return agent.createConnection(options);
+  };
+  return (): LeanConnection => {
+    const thread = dataPlane().nextThread();
+    if (thread === null) return new SocketConnection(connect);
+    return new ThreadConnection(thread.open(LEAN_CONNECTION, agent.addressOf(place)));
   };
 }
 
@@ -31,12 +39,13 @@ type Route = {
   readonly extraCas?: readonly string[];
 };
 
-type Dialed = RequestOptions & { readonly onread?: OnReadOpts };
-
 class ThreadedPlainAgent extends PlainAgent {
-  override createConnection(options: Dialed): Socket {
-    const address = { ...targetOf(options), tls: null };
-    return connectOnThread(address, options.onread) ?? super.createConnection(options);
+  addressOf(options: RequestOptions): StoreAddress {
+    return { ...targetOf(options), tls: null };
+  }
+
+  override createConnection(options: RequestOptions): Socket {
+    return connectOnThread(this.addressOf(options)) ?? super.createConnection(options);
   }
 }
 
@@ -48,10 +57,13 @@ class ThreadedSecureAgent extends SecureAgent {
     this.#extraCas = extraCas;
   }
 
-  override createConnection(options: Dialed): Socket {
+  addressOf(options: RequestOptions): StoreAddress {
     const tls = { servername: options.servername ?? "", extraCas: this.#extraCas };
-    const address = { ...targetOf(options), tls };
-    return connectOnThread(address, options.onread) ?? super.createConnection(options);
+    return { ...targetOf(options), tls };
+  }
+
+  override createConnection(options: RequestOptions): Socket {
+    return connectOnThread(this.addressOf(options)) ?? super.createConnection(options);
   }
 }
 

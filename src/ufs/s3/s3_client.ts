@@ -48,7 +48,7 @@ import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import { type BucketTraits, traitsOf } from "./s3_traits.ts";
 import type { Original, Replaces, S3Object, S3Options } from "./s3_types.ts";
-import type { UploadBody } from "./upload_body.ts";
+import { UploadBody } from "./upload_body.ts";
 
 export type S3Part = { readonly number: number; readonly etag: string };
 
@@ -639,18 +639,23 @@ export class S3Bucket {
     signal: AbortSignal,
     onEncrypted?: (algorithm: string) => void,
   ): Promise<S3Part> {
-    const input = { ...this.#key(key), UploadId: part.uploadId, PartNumber: part.number };
+    const { uploadId, number, bytes } = part;
+    const input = { ...this.#key(key), UploadId: uploadId, PartNumber: number };
     const { ETag = "", ServerSideEncryption: algorithm } = await this.#call(
       `write ${this.#at(key)}`,
-      ({ sdk, client }) =>
-        this.#integrity.send(part.bytes, (body, prepared) =>
-          client.send(prepared(new sdk.UploadPartCommand({ ...input, ...body })), {
-            abortSignal: signal,
-          }),
-        ),
+      ({ sdk, client, parts }) => {
+        const bySdk = () =>
+          this.#integrity.send(bytes, (body, prepared) =>
+            client.send(prepared(new sdk.UploadPartCommand({ ...input, ...body })), {
+              abortSignal: signal,
+            }),
+          );
+        const body = bytes instanceof UploadBody ? bytes : UploadBody.of(bytes);
+        return parts.send({ key, uploadId, number, body, signal }, bySdk);
+      },
     );
     if (algorithm !== undefined) onEncrypted?.(algorithm);
-    return { number: part.number, etag: ETag };
+    return { number, etag: ETag };
   }
 
   /**

@@ -10,6 +10,7 @@ import { Readable, type Writable } from "node:stream";
 import { messageOf } from "../../base/common/errors.ts";
 import { flatBytesOf, UploadBody } from "./upload_body.ts";
 
+export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
 /** For shorter bodies the SDK's hashes cost less than the rest of the request. */
 const BODY_BYTES_MIN = 256 * 1024;
 /** BadDigest is no refusal: the store has got other bytes than their checksum stands for. */
@@ -107,7 +108,7 @@ class Attempt {
   readonly #sign: Middleware = (next) => async (args) => {
     const { protocol, headers } = args.request as Request; // as all of the SDK's
     this.wasUnsigned = this.#way.isUnsigned && protocol === "https:";
-    const hash = this.wasUnsigned ? "UNSIGNED-PAYLOAD" : await this.#body.sha256();
+    const hash = this.wasUnsigned ? UNSIGNED_PAYLOAD : await this.#body.sha256();
     headers["x-amz-content-sha256"] = hash;
     return next(args);
   };

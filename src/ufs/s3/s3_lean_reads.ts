@@ -2,17 +2,12 @@
  * Sends GETs, HEADs and listings past the SDK's middleware, which costs more CPU than a small
  * object's transfer.
  *
- * The SDK still decides everything: a read that it has completed is the template for the next ones,
- * which use its address, credentials and connections. Any unexpected answer drops the template, so
- * the SDK repeats that request, and does all retrying and error handling.
+ * The SDK still decides everything: a read that it has completed is the template for the next ones.
+ * Any unexpected answer drops the template, so the SDK repeats that request, and does all retrying
+ * and error handling.
  * @module
  */
-import {
-  type Agent,
-  request as httpRequest,
-  type IncomingMessage,
-  type RequestOptions,
-} from "node:http";
+import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type {
   HeadObjectCommandOutput,
@@ -20,60 +15,30 @@ import type {
   S3Client,
 } from "@aws-sdk/client-s3";
 import { uriEncode } from "../../base/common/uri_encode.ts";
-import { RangeConnections, type ResponseHead } from "../range_connections.ts";
+import type { ResponseHead } from "../lean_connection.ts";
 import type { StoreClock } from "../store_clock.ts";
-import { directConnector } from "./s3_agents.ts";
 import { bare, type Listed } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import type { Pin, PlacedRange } from "./s3_pinned_read.ts";
-import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
-
-type Headers = Readonly<Record<string, string>>;
-type Sent = Parameters<Awaited<ReturnType<S3Client["config"]["signer"]>>["sign"]>[0];
-type NodeHandler = {
-  httpHandlerConfigs(): { httpAgent?: Agent; httpsAgent?: Agent; socketTimeout?: number };
-};
-type Template = {
-  readonly connection: RequestOptions;
-  /** Null behind a proxy. */
-  readonly ranges: RangeConnections | null;
-  /** Ends before the key. */
-  readonly path: string;
-  readonly headers: Headers;
-  /** Null for a public bucket. */
-  readonly signer: ReadSigner | null;
-};
-type Read = Pick<ReadRequest, "method" | "query"> & {
-  readonly key: string;
-  readonly headers?: Headers;
-};
+import { type ObjectRequest, type Sent, type Template, Templates } from "./s3_template.ts";
 
 const READ_COMMAND = /^(GetObject|HeadObject|ListObjectsV2)Command$/;
-/** Access points and directory buckets are signed in other ways. */
-const PLAIN_SIGNATURE = /^AWS4-HMAC-SHA256 Credential=\S*\/\d{8}\/([^/]+)\/s3\/aws4_request/;
-const CONSTANT_HEADER = /^(host|user-agent|x-amz-request-payer)$/;
 const METADATA = "x-amz-meta-";
 const THROTTLED = [429, 503];
 
-function encodedKey(key: string): string {
-  return uriEncode(key).replaceAll("%2F", "/");
-}
-
 /** Each read resolves to null when the SDK must send the request. */
 export class LeanReads {
-  readonly #config: S3Client["config"];
+  readonly #templates: Templates;
   readonly #clock: StoreClock;
   readonly #onRequest: () => void;
   #template: Template | null = null;
   #lists = true;
   #readsInPlace = true;
-  /** By origin. They outlast templates. */
-  readonly #ranges = new Map<string, RangeConnections>();
 
   constructor(client: S3Client, clock: StoreClock, onRequest = () => {}) {
     this.#onRequest = onRequest;
-    this.#config = client.config;
+    this.#templates = new Templates(client);
     this.#clock = clock;
     client.middlewareStack.add(
       (next, { commandName = "" }) =>
@@ -81,9 +46,9 @@ export class LeanReads {
           const result = await next(args);
           if (endsListingsEarly(result.response)) this.#lists = false;
           if (READ_COMMAND.test(commandName))
-            this.#template ??= this.#templateOf(
+            this.#template ??= this.#templates.of(
               args.request as Sent,
-              args.input as { Key?: string },
+              (args.input as { Key?: string }).Key,
             );
           return result;
         },
@@ -91,41 +56,15 @@ export class LeanReads {
     );
   }
 
-  #templateOf({ protocol, hostname, port, path, headers }: Sent, { Key = "" }): Template | null {
-    const { authorization } = headers;
-    const region = PLAIN_SIGNATURE.exec(authorization ?? "")?.[1];
-    const suffix = encodedKey(Key);
-    if ((authorization !== undefined && region === undefined) || !path.endsWith(`/${suffix}`))
-      return null;
-    const handler = this.#config.requestHandler as unknown as NodeHandler; // as in Node
-    const { httpAgent, httpsAgent, socketTimeout: timeout } = handler.httpHandlerConfigs();
-    const agent = protocol === "https:" ? httpsAgent : httpAgent;
-    if (agent === undefined) return null;
-    const host = hostname.replace(/^\[|\]$/g, "");
-    const origin = `${protocol}${host} ${port}`;
-    const connect = directConnector(agent, host, port);
-    if (connect !== null && !this.#ranges.has(origin))
-      this.#ranges.set(origin, new RangeConnections(connect, agent.maxSockets, timeout ?? 0));
-    return {
-      connection: { protocol, host, port, agent, timeout },
-      ranges: this.#ranges.get(origin) ?? null,
-      path: path.slice(0, path.length - suffix.length),
-      headers: Object.fromEntries(
-        Object.entries(headers).filter(([name]) => CONSTANT_HEADER.test(name)),
-      ),
-      signer: region === undefined ? null : new ReadSigner(region),
-    };
-  }
-
   /** Receives a range of one version in place. @returns how many of its first bytes have come */
   async getInto(key: string, { into, first, etag }: PlacedRange, pin: Pin): Promise<number> {
     const template = this.#template;
-    if (!template?.ranges || !this.#readsInPlace) return 0;
+    if (!template?.direct || !this.#readsInPlace) return 0;
     const { signal, lengthBytes, onRetried } = pin;
     const span = `${first}-${first + into.length - 1}`;
     const conditions = { range: `bytes=${span}`, "if-match": `"${etag}"` };
     const read = { method: "GET", key, query: "x-id=GetObject", headers: conditions } as const;
-    const signed = await this.#signed(template, read).catch(() => null);
+    const signed = await this.#templates.signed(template, read).catch(() => null);
     if (signed === null) return 0;
     const accepts = ({ status, headers }: ResponseHead) => {
       if (THROTTLED.includes(status)) onRetried();
@@ -138,8 +77,11 @@ export class LeanReads {
       return true;
     };
     const { target, headers } = signed;
-    const onSend = this.#onRequest;
-    const count = await template.ranges.get({ target, headers, into, signal, accepts, onSend });
+    const answer = await template.direct.get(
+      { target, headers, signal, onSend: this.#onRequest },
+      into,
+    );
+    const count = answer.head !== null && accepts(answer.head) ? answer.count : 0;
     if (count === 0 && signal?.aborted !== true) this.#template = null;
     return count;
   }
@@ -170,7 +112,7 @@ export class LeanReads {
   }
 
   async #read<T>(
-    read: Read,
+    read: ObjectRequest,
     interpret: (response: IncomingMessage) => Promise<T | null> | T | null,
   ): Promise<T | null> {
     if (this.#template === null) return null;
@@ -188,24 +130,10 @@ export class LeanReads {
     return null;
   }
 
-  async #signed(template: Template, read: Read) {
-    const { signer } = template;
-    const { method, query } = read;
-    const path = template.path + encodedKey(read.key);
-    // With a leading spread, V8 would create hidden classes for each request.
-    const headers = Object.assign({}, template.headers, read.headers);
-    signer?.sign(
-      { method, path, query, headers },
-      await this.#config.credentials(),
-      Date.now() + this.#config.systemClockOffset,
-    );
-    return { target: query === "" ? path : `${path}?${query}`, headers };
-  }
-
-  async #send(template: Template, read: Read): Promise<IncomingMessage> {
+  async #send(template: Template, read: ObjectRequest): Promise<IncomingMessage> {
     const { connection } = template;
     const { method } = read;
-    const { target, headers } = await this.#signed(template, read);
+    const { target, headers } = await this.#templates.signed(template, read);
     this.#onRequest();
     const send = connection.protocol === "https:" ? httpsRequest : httpRequest;
     return new Promise((resolve, reject) => {

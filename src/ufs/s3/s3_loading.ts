@@ -12,6 +12,7 @@ import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
+import { LeanParts } from "./s3_lean_parts.ts";
 import { LeanReads } from "./s3_lean_reads.ts";
 import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
@@ -28,6 +29,7 @@ export type Loaded = {
   readonly once: Client;
   /** Null where the store has a signer of its own. */
   readonly lean: LeanReads | null;
+  readonly parts: LeanParts;
   readonly clock: StoreClock;
 };
 
@@ -94,7 +96,7 @@ export async function load(options: S3Options): Promise<Loaded> {
   const clock = new StoreClock();
   readDates(client, clock);
   const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest);
-  return { sdk, client, once, clock, lean };
+  return { sdk, client, once, clock, lean, parts: new LeanParts(client, onRequest) };
 }
 
 function beforeSending(client: Client, notify: () => void): void {

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { RangeConnections } from "./range_connections.ts";
+import { SocketConnection } from "./lean_connection.ts";
+import { LeanConnections } from "./lean_connections.ts";
 
 const BODY = randomBytes(1_000_000);
 const headOf = (status = 206, more = "") =>
@@ -21,14 +22,14 @@ async function serve(t: TestContext, answer: (socket: Socket) => unknown, timeou
     server.close();
   });
   const { port } = server.address() as AddressInfo;
-  const pool = new RangeConnections(
-    (onread) => connect({ port, host: "127.0.0.1", onread }),
+  const pool = new LeanConnections(
+    () => new SocketConnection((onread) => connect({ port, host: "127.0.0.1", onread })),
     2,
     timeoutMs,
   );
   const get = async (signal?: AbortSignal, headers = {}) => {
     const into = Buffer.alloc(BODY.length);
-    const count = await pool.get({ target: "/", headers, into, signal, accepts: () => true });
+    const { count } = await pool.get({ target: "/", headers, signal }, into);
     assert.ok(into.subarray(0, count).equals(BODY.subarray(0, count)));
     return count;
   };

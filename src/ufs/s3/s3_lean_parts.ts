@@ -1,0 +1,93 @@
+/**
+ * Sends the parts of uploads past the SDK and Node's HTTP client, which would take a third of the
+ * main thread's time for them.
+ *
+ * As in s3_lean_reads.ts, a part that the SDK has sent is the template for the next ones. After any
+ * failure the SDK sends the part again, which replaces what the store may have got.
+ * @module
+ */
+import type { S3Client, UploadPartCommandOutput } from "@aws-sdk/client-s3";
+import { ENCRYPTION } from "../../base/common/object_headers.ts";
+import { uriEncode } from "../../base/common/uri_encode.ts";
+import type { ResponseHead } from "../lean_connection.ts";
+import { UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
+import { BODY_HASH } from "./s3_lean_signer.ts";
+import { type Sent, type Template, Templates } from "./s3_template.ts";
+import type { UploadBody } from "./upload_body.ts";
+
+const CRC = "x-amz-checksum-crc32c";
+/** Statuses that blame the request's form, if the SDK's then succeeds. 0 is that of HTTP/1.0. */
+const REFUSALS = [0, 400, 403, 405, 411, 501];
+
+export type LeanPart = {
+  readonly key: string;
+  readonly uploadId: string;
+  readonly number: number;
+  readonly body: UploadBody;
+  readonly signal: AbortSignal;
+};
+type Answer = Pick<UploadPartCommandOutput, "ETag"> & {
+  readonly ServerSideEncryption?: string | undefined;
+};
+
+export class LeanParts {
+  readonly #templates: Templates;
+  readonly #onRequest: () => void;
+  #template: Template | null = null;
+  #isUnsigned = false;
+  /** Each part would be sent twice to a store that takes only those of the SDK. */
+  #isRefused = false;
+
+  constructor(client: S3Client, onRequest = () => {}) {
+    this.#templates = new Templates(client);
+    this.#onRequest = onRequest;
+    client.middlewareStack.add(
+      (next, { commandName }) =>
+        async (args) => {
+          const result = await next(args);
+          if (commandName === "UploadPartCommand")
+            this.#learn(args.request as Sent, args.input as { Key?: string });
+          return result;
+        },
+      { step: "deserialize", name: "partLearner", priority: "high" },
+    );
+  }
+
+  #learn(sent: Sent, { Key }: { readonly Key?: string }): void {
+    if (this.#isRefused || !(CRC in sent.headers)) return;
+    this.#template ??= this.#templates.of(sent, Key);
+    this.#isUnsigned = sent.headers[BODY_HASH] === UNSIGNED_PAYLOAD;
+  }
+
+  async send(part: LeanPart, bySdk: () => Promise<Answer>): Promise<Answer> {
+    const template = this.#template;
+    if (template === null) return bySdk();
+    // The SDK's own attempt reports what is wrong.
+    const head = await this.#put(template, part).catch(() => null);
+    const ETag = head?.status === 200 ? head.headers.get("etag") : undefined;
+    if (ETag !== undefined) return { ETag, ServerSideEncryption: head?.headers.get(ENCRYPTION) };
+    this.#template = null;
+    const answer = await bySdk();
+    this.#isRefused ||= head !== null && REFUSALS.includes(head.status);
+    if (this.#isRefused) this.#template = null;
+    return answer;
+  }
+
+  async #put(template: Template, part: LeanPart): Promise<ResponseHead | null> {
+    const { key, uploadId, number, body, signal } = part;
+    if (template.direct === null) return null;
+    const { target, headers } = await this.#templates.signed(template, {
+      method: "PUT",
+      key,
+      query: `partNumber=${number}&uploadId=${uriEncode(uploadId)}&x-id=UploadPart`,
+      headers: {
+        "content-length": `${body.length}`,
+        [CRC]: await body.crc32c(),
+        [BODY_HASH]: this.#isUnsigned ? UNSIGNED_PAYLOAD : await body.sha256(),
+      },
+    });
+    const pieces = body.pieces.map(({ bytes }) => bytes);
+    const request = { target, headers, signal, onSend: this.#onRequest };
+    return (await template.direct.put(request, pieces)).head;
+  }
+}

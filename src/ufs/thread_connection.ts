@@ -1,0 +1,101 @@
+/**
+ * A lean connection that lies on a data thread. A call costs the main thread one message each way.
+ * Bytes of the buffer pool pass by reference, and others as copies.
+ * @module
+ */
+import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { dataPlane } from "../data_plane/current_plane.ts";
+import type { Endpoint } from "../data_plane/link.ts";
+import { Payload, releaseAll } from "../data_plane/payload.ts";
+import type { Service } from "../data_plane/thread_protocol.ts";
+import {
+  type Bodies,
+  type LeanAnswer,
+  type LeanCall,
+  type LeanConnection,
+  SocketConnection,
+} from "./lean_connection.ts";
+import { dialStore, type StoreAddress } from "./store_sockets.ts";
+
+type Commands = {
+  /** @param into a length for memory that the thread cannot reach */
+  run(call: LeanCall, pieces: readonly Payload[], into: Payload | number): void;
+  close(): void;
+};
+type Events = {
+  /** @param body for such memory */
+  answered(answer: LeanAnswer, body: Uint8Array | null, isOpen: boolean): void;
+  closed(): void;
+};
+
+export class ThreadConnection implements LeanConnection {
+  isOpen = true;
+  readonly #thread: Endpoint<Commands, Events>;
+  #running: { readonly into: Uint8Array; resolve(answer: LeanAnswer): void } | null = null;
+
+  constructor(thread: Endpoint<Commands, Events>) {
+    this.#thread = thread.listen({
+      answered: (answer, body, isOpen) => this.#finish(answer, body, isOpen),
+      closed: () => {
+        thread.close();
+        this.#finish({ head: null, count: 0 }, null, false);
+      },
+    });
+  }
+
+  run(call: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
+    const { pool } = dataPlane();
+    const shared = pieces.map((piece) => pool.share(piece) ?? Payload.of(piece));
+    using target = pool.share(into);
+    this.#thread.send("run", call, shared, target ?? into.length);
+    releaseAll(shared);
+    return new Promise((resolve) => {
+      this.#running = { into, resolve };
+    });
+  }
+
+  /** The call ends only with the thread's answer, since that may still write its memory. */
+  close(): void {
+    this.isOpen = false;
+    this.#thread.send("close");
+  }
+
+  #finish(answer: LeanAnswer, body: Uint8Array | null, isOpen: boolean): void {
+    this.isOpen &&= isOpen;
+    if (this.#running === null) return;
+    if (body !== null) copyBytes(body, Payload.of(this.#running.into).bytes);
+    this.#running.resolve(answer);
+    this.#running = null;
+  }
+}
+
+export const LEAN_CONNECTION: Service<StoreAddress, Commands, Events> = {
+  name: "leanConnection",
+  start(main, address) {
+    let running = Promise.resolve();
+    const onClose = () =>
+      running.then(() => {
+        main.send("closed");
+        main.close();
+      });
+    const connection = new SocketConnection((onread) =>
+      dialStore(address, onread).setNoDelay(true).on("close", onClose),
+    );
+    const run = async (...[call, borrowed, into]: Parameters<Commands["run"]>) => {
+      const kept = borrowed.map((piece) => piece.slice());
+      const isShared = typeof into !== "number";
+      using target = isShared ? into.slice() : Payload.of(Buffer.allocUnsafe(into));
+      const pieces = kept.map(({ bytes }) => bytes);
+      const answer = await connection.run(call, { pieces, into: target.bytes });
+      releaseAll(kept);
+      const body = isShared ? null : target.bytes.subarray(0, answer.count);
+      main.send("answered", answer, body, connection.isOpen);
+    };
+    main.listen({
+      run(...values) {
+        if (connection.isOpen) running = run(...values);
+      },
+      close: connection.close,
+    });
+  },
+};
