@@ -40,9 +40,9 @@ export function patienceOf(
 
   // One timer serves many frames, because in some runtimes a timer costs as much as a frame.
   const look = () => {
-    const leftMs = endMs - performance.now();
+    const leftMs = Math.max(0, endMs - performance.now());
     timer = leftMs < Infinity ? setTimeout(look, Math.min(leftMs, LOOK_MS)) : undefined;
-    if (leftMs <= 0) abort(failure ?? unavailable(`Nothing for ${budgetMs} ms`));
+    if (leftMs === 0) abort(failure ?? unavailable(`Nothing for ${budgetMs} ms`));
     else if (budgetMs - leftMs > LOOK_MS) onOverdue?.(budgetMs - leftMs);
   };
   /** Starts to wait, with the full time limit. */

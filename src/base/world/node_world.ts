@@ -9,7 +9,7 @@ import type { Timers, World } from "./ports.ts";
 function timersOf(keepsAlive: boolean): Timers {
   return {
     after(delayMs, callback) {
-      const timer = setTimeout(callback, Math.min(delayMs, TIMER_MS_MAX));
+      const timer = setTimeout(callback, Math.max(0, Math.min(delayMs, TIMER_MS_MAX)));
       if (!keepsAlive) timer.unref();
       return { cancel: () => clearTimeout(timer) };
     },
