@@ -193,3 +193,20 @@ test("a file that is open on a mount may stay with a hard link when its name is 
   assert.equal(broken(calls, { [X]: NEW, [Y]: OLD }), "linearizable");
   assert.equal(broken(calls, { [X]: "3a", [Y]: "3a3b" }), "linearizable");
 });
+
+test("only a file that is open on a mount shows an append that follows its rename", () => {
+  const changes = [
+    call(
+      20,
+      { kind: "rename", path: X, to: Y, overwrites: true },
+      { storeAfter: new Map([[Y, OLD]]) },
+    ),
+    call(40, { kind: "append", path: Y, content: NEW, writeType: "ASYNC_THROUGH" }),
+  ];
+  const after = { [Y]: OLD + NEW };
+  const judged = (actor: Actor, startMs: number) =>
+    broken([{ ...read(startMs, OLD + NEW), actor, endMs: 100 }, ...changes], after);
+  assert.equal(judged("mount1", 0), "");
+  assert.equal(judged("mount1", 35), "linearizable");
+  assert.equal(judged("client2", 0), "linearizable");
+});

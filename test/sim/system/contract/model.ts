@@ -342,8 +342,31 @@ function meetsUnlisted(history: History, call: Call): boolean {
     .some(({ kind, startMs }) => /evict|remount/.test(kind) && startMs < call.startMs);
 }
 
+/** A file that is open on a mount follows its rename, and shows later edits under its new name. */
+function readAcrossRename(call: Call<"read">): Step[] {
+  const { path } = call;
+  const handle = idOf(call);
+  const open = on(path, (state, { handles = [] }) => [
+    update(state, path, { handles: [...handles, handle] }),
+  ]);
+  const read: Step = (state) =>
+    [path, ...pathsWhere(state, ({ handles }) => handles?.includes(handle))].flatMap((at) =>
+      stepOf({ ...call, path: at })(detach(state, handle)),
+    );
+  return [maybe(open), read];
+}
+
 export function stepsOf(history: History, call: Call): Step[] {
   if (call.outcome === "unknown" && /read|list/.test(call.kind)) return [];
+  const isRenamed = history.calls.some(
+    (other) =>
+      other.kind === "rename" &&
+      isWithin(call.path, other.path) &&
+      other.startMs <= call.endMs &&
+      other.endMs >= call.startMs,
+  );
+  if (call.kind === "read" && call.outcome === "ok" && isOnMount(call) && isRenamed)
+    return readAcrossRename(call);
   const steps = stepsAsAnswered(call);
   const isOptional =
     /sync|free|persist|evict|remount/.test(call.kind) ||
