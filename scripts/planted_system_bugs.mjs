@@ -19,8 +19,8 @@ export const PLANTED_BUGS = [
     fix: "ba7c37aa",
     seed: 61523,
     file: "src/master/leader/sessions/open_blocks.ts",
-    find: "GRACE_SWEEPS - 1 + silentSweeps",
-    replace: "GRACE_SWEEPS - 1",
+    find: "GRACE_SWEEPS + silentSweeps",
+    replace: "GRACE_SWEEPS",
   },
   {
     name: "retriedDeleteByName",

@@ -3,7 +3,7 @@
  * of an answer straight into the caller's memory, where Node's client would allocate and copy each
  * 64 KiB twice.
  *
- * Only the plainest body is taken: with the expected status and length, and no encoding. After any
+ * Only the plainest body is taken: with the expected head and length, and no encoding. After any
  * other head the connection is closed.
  * @module
  */
@@ -24,10 +24,14 @@ export type ResponseHead = {
   readonly headers: ReadonlyMap<string, string>;
 };
 
+/** The answer whose body is taken: its status, and texts that its headers must contain. */
+export type Expected = {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+};
 export type LeanCall = {
   readonly head: string;
-  /** The status whose body is taken. */
-  readonly status: number;
+  readonly expected: Expected;
   /** The longest silence; 0 for no limit. */
   readonly timeoutMs: number;
 };
@@ -49,7 +53,7 @@ export interface LeanConnection {
 }
 
 type Exchange = Bodies & {
-  readonly status: number;
+  readonly expected: Expected;
   readonly resolve: (answer: LeanAnswer) => void;
   /** The pieces that the socket has taken. */
   sentCount: number;
@@ -81,13 +85,13 @@ export class SocketConnection implements LeanConnection {
     return !this.#socket.destroyed;
   }
 
-  run({ head, status, timeoutMs }: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
+  run({ head, expected, timeoutMs }: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
     return new Promise((resolve) => {
       const headBytes = SCRATCH.subarray(0, 0);
       this.#exchange = {
         pieces,
         into,
-        status,
+        expected,
         resolve,
         sentCount: 0,
         headBytes,
@@ -160,7 +164,11 @@ function parseHead(text: string): ResponseHead {
   return { status: Number(STATUS_LINE.exec(statusLine)?.[1] ?? 0), headers };
 }
 
-function isExpected({ status, headers }: ResponseHead, exchange: Exchange): boolean {
-  const hasLength = headers.get("content-length") === `${exchange.into.length}`;
-  return status === exchange.status && hasLength && !headers.has("transfer-encoding");
+function isExpected({ status, headers }: ResponseHead, { expected, into }: Exchange): boolean {
+  const isPlain =
+    headers.get("content-length") === `${into.length}` && !headers.has("transfer-encoding");
+  const isNamed = Object.entries(expected.headers).every(([name, text]) =>
+    headers.get(name)?.includes(text),
+  );
+  return status === expected.status && isPlain && isNamed;
 }

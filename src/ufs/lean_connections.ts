@@ -16,6 +16,8 @@ export type Outgoing = {
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
   readonly onSend?: () => void;
+  /** Texts that the headers of the answer must contain, or its body is not received. */
+  readonly expects?: Readonly<Record<string, string>>;
 };
 
 export class LeanConnections {
@@ -47,7 +49,8 @@ export class LeanConnections {
     const connection = this.#take();
     using _ = onAbort(request.signal, () => connection.close());
     request.onSend?.();
-    const call = { head: lines.join("\r\n") + HEAD_END, status, timeoutMs: this.#timeoutMs };
+    const expected = { status, headers: request.expects ?? {} };
+    const call = { head: lines.join("\r\n") + HEAD_END, expected, timeoutMs: this.#timeoutMs };
     const answer = await connection.run(call, bodies);
     if (connection.isOpen) this.#idle.push(connection);
     return answer;

@@ -66,21 +66,21 @@ export class LeanReads {
     const read = { method: "GET", key, query: "x-id=GetObject", headers: conditions } as const;
     const signed = await this.#templates.signed(template, read).catch(() => null);
     if (signed === null) return 0;
+    const range = `bytes ${span}/${lengthBytes}`;
     const accepts = ({ status, headers }: ResponseHead) => {
       if (THROTTLED.includes(status)) onRetried();
       // Each range of a store that answers in chunks, or by HTTP/1.0, would be requested twice.
       if (status === 0 || (status === 206 && !headers.has("content-length")))
         this.#readsInPlace = false;
-      const isRange = headers.get("content-range") === `bytes ${span}/${lengthBytes}`;
+      const isRange = headers.get("content-range") === range;
       if (!isRange || bare(headers.get("etag")) !== etag) return false;
       pin.onHeaders?.(headers);
       return true;
     };
     const { target, headers } = signed;
-    const answer = await template.direct.get(
-      { target, headers, signal, onSend: this.#onRequest },
-      into,
-    );
+    const expects = { etag, "content-range": range };
+    const request = { target, headers, signal, expects, onSend: this.#onRequest };
+    const answer = await template.direct.get(request, into);
     const count = answer.head !== null && accepts(answer.head) ? answer.count : 0;
     if (count === 0 && signal?.aborted !== true) this.#template = null;
     return count;

@@ -41,7 +41,7 @@ const BEFORE = persisted({ [X]: OLD });
 function call(
   startMs: number,
   operation: Operation,
-  more: Partial<Result & { actor: Actor; endMs: number }> = {},
+  more: Partial<Result & Pick<Call, "actor" | "endMs" | "storeAfter">> = {},
 ): Call {
   const { store } = BEFORE;
   return {
