@@ -216,14 +216,15 @@ export class Auditor {
 
   /** Removes the remains of failed writers and of conflicts, and provides what a round starts from. */
   async prepare(snapshot: Snapshot, given: Round["given"]): Promise<Snapshot> {
-    // A delete hands a conflict on to the file's other names.
+    // A delete hands a conflict on to the file's other names, so those go afterwards.
     const nodeOf = (path: string) => snapshot.namespace.get(path)?.node;
     const blocked = FILES.filter(
       (path) => snapshot.namespace.get(path)?.persistence === "TO_BE_PERSISTED",
     ).map(nodeOf);
     const unwanted = [
       ...[...snapshot.namespace.keys()].filter(isConflictName),
-      ...FILES.filter((path) => !isSound(snapshot, path) || blocked.includes(nodeOf(path))),
+      ...FILES.filter((path) => !isSound(snapshot, path)),
+      ...FILES.filter((path) => isSound(snapshot, path) && blocked.includes(nodeOf(path))),
       ...[...snapshot.namespace.keys()].filter((path) => (given[path] ?? "present") !== "present"),
     ];
     const missing = FILES.filter(
