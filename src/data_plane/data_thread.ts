@@ -60,14 +60,15 @@ export class DataThread {
     const sockets = await SocketSender.open();
     const workerData: ThreadSetup = { ...setup, socketPipe: sockets.descriptor };
     const worker = new Worker(script, { workerData, name: `data ${setup.region}` });
-    const fail = (what: string, cause?: unknown) =>
+    const fail = (what: string, cause?: unknown) => {
+      worker.unref();
       onFailure(new Error(`Data thread ${setup.region} ${what}`, { cause }));
+    };
     worker.on("error", (error) => fail(`has failed: ${error.message}`, error));
     worker.on("exit", () => fail("has ended"));
     const thread = new DataThread(worker, pool, sockets);
     await thread.run(PING);
     thread.#watch(checkMs, () => fail(`has hung for ${(MISSED_CHECKS_MAX * checkMs) / 1000} s`));
-    worker.unref();
     return thread;
   }
 
@@ -92,11 +93,13 @@ export class DataThread {
     return this.#root.link.queuedCount;
   }
 
+  /** The thread keeps the process alive only while a result is awaited. */
   run<Values extends readonly unknown[], Result>(
     task: Task<Values, Result>,
     ...values: Values
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
+      if (this.#waiters.size === 0) this.#worker.ref();
       this.#waiters.set(++this.#serial, { resolve, reject });
       this.#root.send("run", task.name, this.#serial, ...values);
     });
@@ -125,6 +128,7 @@ export class DataThread {
   #takeWaiter(serial: number): Waiter | undefined {
     const waiter = this.#waiters.get(serial);
     this.#waiters.delete(serial);
+    if (this.#waiters.size === 0) this.#worker.unref();
     return waiter;
   }
 }
