@@ -9,6 +9,7 @@ import { HTTP_CONNECTIONS } from "./data_plane/http_threads.ts";
 import { serveMainThread } from "./data_plane/thread_host.ts";
 import { PING } from "./data_plane/thread_protocol.ts";
 import { WRITE_ANSWER } from "./front_ends/fuse/kernel/device.ts";
+import { DEVICE_READS } from "./front_ends/fuse/kernel/device_reads.ts";
 import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
 import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
 import { SHA_256 } from "./ufs/s3/upload_body.ts";
@@ -17,5 +18,12 @@ import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
 
 serveMainThread(
   [PING, PAGE_CRCS, JOIN, READ_PAGES, WRITE_ANSWER, SHA_256],
-  [CLIENT_CONNECTION, SERVER_CONNECTIONS, HTTP_CONNECTIONS, STORE_CONNECTION, LEAN_CONNECTION],
+  [
+    CLIENT_CONNECTION,
+    SERVER_CONNECTIONS,
+    HTTP_CONNECTIONS,
+    STORE_CONNECTION,
+    LEAN_CONNECTION,
+    DEVICE_READS,
+  ],
 );

@@ -7,8 +7,9 @@ import { execFile, spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { hang } from "./hanging_folder.ts";
@@ -28,6 +29,14 @@ const MAPPER = `import hashlib, mmap, sys
 file = open(sys.argv[1], "rb")
 print(hashlib.sha256(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)).hexdigest(), end="")`;
 
+/** Writes the same MiB, each time with its number, until its input ends. */
+const WRITER = `import select, sys
+file, count = open(sys.argv[1], "wb", buffering=0), 0
+while count < int(sys.argv[2]) or not select.select([sys.stdin], [], [], 0.02)[0]:
+  file.write(bytes([count % 256]) * ${MiB}); count += 1
+  if count == 8: print(flush=True)
+file.close(); print(count, end="")`;
+
 const ofThreads = (pid: number, name: string) =>
   readdirSync(`/proc/${pid}/task`).map((id) =>
     readFileSync(`/proc/${pid}/task/${id}/${name}`, "utf8"),
@@ -43,11 +52,10 @@ describe("a mount with data threads", { skip: reasonNotToMount() }, () => {
       DIGEST,
     );
 
-  /** The shares of the file that each thread has given to the kernel. The main thread is first. */
-  async function sharesDuring(work: () => Promise<void>): Promise<number[]> {
+  /** The shares of the file that each thread has written or read. The main thread is first. */
+  async function sharesDuring(work: () => Promise<unknown>, counter = /wchar: (\d+)/) {
     const pid = await mounted.pid(0);
-    const written = () =>
-      ofThreads(pid, "io").map((text) => Number(/wchar: (\d+)/.exec(text)?.[1]));
+    const written = () => ofThreads(pid, "io").map((text) => Number(counter.exec(text)?.[1]));
     const earlier = written();
     await work();
     return written().map((bytes, thread) => (bytes - (earlier[thread] ?? 0)) / CONTENT.length);
@@ -62,6 +70,39 @@ describe("a mount with data threads", { skip: reasonNotToMount() }, () => {
       assert.ok(main < 0.1, `${main}`);
       assert.equal(others.filter((share) => share > 0.1).length, 3, `${others}`);
     });
+
+  /** Writes a file in long pieces, at least so many and until `meanwhile` has ended. */
+  async function writeLong(path: string, countMin: number, meanwhile = async () => {}) {
+    const writer = spawn("python3", ["-c", WRITER, at(path), `${countMin}`]);
+    const [output, errors] = [text(writer.stdout), text(writer.stderr)];
+    await Promise.race([once(writer.stdout, "readable"), errors]);
+    await meanwhile().finally(() => writer.stdin.end());
+    assert.equal(await errors, "");
+    const pieces = Array.from({ length: Number(await output) }, (_, n) =>
+      Buffer.alloc(MiB, n % 256),
+    );
+    assert.ok(Buffer.concat(pieces).equals(await mounted.files.readFile(path)));
+  }
+
+  test("a data thread reads long writes from the kernel, and the main thread other requests", async () => {
+    const [main = 1] = await sharesDuring(() => writeLong("/long", 72), /rchar: (\d+)/);
+    assert.ok(main < 0.1, `${main}`);
+    const count = 200;
+    const [calls = 0] = await sharesDuring(async () => {
+      for (let done = 0; done < count; done++) await statfs(at("/"));
+    }, /syscr: (\d+)/);
+    assert.ok(calls * CONTENT.length > count - 10);
+  });
+
+  test("long writes go on through `fuse restart`", async () => {
+    await mounted.unmount(0);
+    await mounted.mount(0, "-o", "recover");
+    await writeLong("/restarted", 16, async () => {
+      const logs = `-Dalluxio.logs.dir=${join(mounted.cluster.dir, "mount-logs")}`;
+      const { exit, stderr } = await mounted.cluster.cli("fuse", "restart", logs, at("/"));
+      assert.equal(exit, 0, stderr);
+    });
+  });
 
   test(`a cached file is read while ${STALLED} reads wait for their store`, async (t) => {
     const { cluster, files } = mounted;

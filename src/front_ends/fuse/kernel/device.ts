@@ -6,7 +6,6 @@
  */
 
 import { write, writeSync, writevSync } from "node:fs";
-import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { codeOf } from "../../../base/common/errors.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
@@ -17,7 +16,7 @@ import type { Task } from "../../../data_plane/thread_protocol.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
-import { readDevice } from "./device_reads.ts";
+import { DeviceReads } from "./device_reads.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
@@ -91,7 +90,7 @@ export class FuseDevice implements KernelCache {
   readonly #descriptor: number;
   readonly #handler: RequestHandler;
   readonly #ended = deferred();
-  #reads: Socket | null = null;
+  #reads: DeviceReads | null = null;
   readonly #recorder: Recorder;
   #recordedUnique = 0;
   #killWatch: NodeJS.Timeout | undefined;
@@ -116,12 +115,15 @@ export class FuseDevice implements KernelCache {
 
   /** After the end of the mount, the descriptor may be another file's. */
   get #isOpen(): boolean {
-    return this.#reads?.destroyed === false;
+    return this.#reads?.isOpen === true;
   }
 
   start(): void {
-    this.#reads = readDevice(this.#descriptor, (message) => this.#take(message));
-    this.#reads.on("error", (error) => this.#leave(error));
+    this.#reads = new DeviceReads(
+      this.#descriptor,
+      (message) => this.#take(message),
+      (error) => this.#leave(error),
+    );
     this.#watchKilled();
   }
 
@@ -160,7 +162,7 @@ export class FuseDevice implements KernelCache {
 
   /** It has answered all that it has read. */
   get isDrained(): boolean {
-    return this.#pending.size === 0;
+    return this.#pending.size === 0 && this.#reads?.isOnThread !== true;
   }
 
   /**
