@@ -42,7 +42,12 @@ export type Bodies = {
   readonly into: Uint8Array;
 };
 /** After a failure it has no head, or fewer bytes than expected. */
-export type LeanAnswer = { readonly head: ResponseHead | null; readonly count: number };
+export type LeanAnswer = {
+  readonly head: ResponseHead | null;
+  readonly count: number;
+  /** Those of the pages of a whole body that a data thread has received. */
+  readonly crcs?: Uint32Array;
+};
 
 export interface LeanConnection {
   readonly isOpen: boolean;

@@ -1,5 +1,6 @@
 /**
  * A lean connection that lies on a data thread. A call costs the main thread one message each way.
+ * The thread also computes the checksums of a body.
  * Bytes of the buffer pool pass by reference, and others as copies.
  * @module
  */
@@ -89,7 +90,9 @@ export const LEAN_CONNECTION: Service<StoreAddress, Commands, Events> = {
       const answer = await connection.run(call, { pieces, into: target.bytes });
       releaseAll(kept);
       const body = isShared ? null : target.bytes.subarray(0, answer.count);
-      main.send("answered", answer, body, connection.isOpen);
+      const isWhole = answer.count > 0 && answer.count === target.length;
+      const crcs = isWhole && { crcs: dataPlane().kernel.pageCrcs(target.bytes) };
+      main.send("answered", { ...answer, ...crcs }, body, connection.isOpen);
     };
     main.listen({
       run(...values) {

@@ -424,10 +424,16 @@ export interface Objects {
   /**
    * Like `open`, without a request: each read has the version as its condition, and fails unless
    * the answer confirms it.
-   * @param onThrottled called when the store asks for fewer requests
    */
-  openVersion(path: string, version: StoreVersion, onThrottled: () => void): Promise<UfsReader>;
+  openVersion(path: string, version: StoreVersion, listener: ReadListener): Promise<UfsReader>;
 }
+
+export type ReadListener = {
+  /** Called when the store asks for fewer requests. */
+  readonly onThrottled: () => void;
+  /** Gets the page checksums of a whole read, if the thread that received it has computed them. */
+  readonly onCrcs?: (crcs: Uint32Array) => void;
+};
 
 export type ObjectVersion = {
   readonly path: string;

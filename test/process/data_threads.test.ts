@@ -211,7 +211,7 @@ describe("a worker with data threads", () => {
     const { freeBytes } = dataPlane().pool;
     const shared = dataPlane().pool.allocate(part.length);
     for (const into of [shared.bytes, Buffer.alloc(part.length)]) {
-      assert.equal((await pool.get(request, into)).count, part.length);
+      assert.deepEqual((await pool.get(request, into)).crcs, dataPlane().kernel.pageCrcs(part));
       const put = { ...request, headers: { host: "h", "content-length": `${part.length}` } };
       const { head } = await pool.put(put, [into.subarray(0, 9), into.subarray(9)]);
       assert.equal(head?.status, 200);

@@ -1,5 +1,5 @@
 /**
- * Sends the parts of uploads past the SDK and Node's HTTP client, which would take a third of the
+ * Sends the parts of uploads past the SDK and Node's HTTP client, which would take a quarter of the
  * main thread's time for them.
  *
  * As in s3_lean_reads.ts, a part that the SDK has sent is the template for the next ones. After any

@@ -83,6 +83,7 @@ export class LeanReads {
     const answer = await template.direct.get(request, into);
     const count = answer.head !== null && accepts(answer.head) ? answer.count : 0;
     if (count === 0 && signal?.aborted !== true) this.#template = null;
+    if (count === into.length && answer.crcs !== undefined) pin.onCrcs?.(answer.crcs);
     return count;
   }
 

@@ -18,6 +18,8 @@ export type Pin = {
   readonly onRetried: () => void;
   /** Gets the headers of an answer that has confirmed the version. */
   readonly onHeaders?: (headers: RawHeaders) => void;
+  /** See `ReadListener`. */
+  readonly onCrcs?: ((crcs: Uint32Array) => void) | undefined;
 };
 
 /** A range of one version, and the memory that it fills. */

@@ -13,6 +13,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { NO_HEADERS } from "../../base/common/object_headers.ts";
 import type { StagedUpload } from "../../base/common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
@@ -31,6 +32,7 @@ import {
   type PageValidator,
   type Publishable,
   type PutOrder,
+  type ReadListener,
   rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
@@ -551,7 +553,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async openVersion(
     path: string,
     { ufsFingerprint: fingerprint, lengthBytes }: StoreVersion,
-    onThrottled: () => void,
+    { onThrottled, onCrcs }: ReadListener,
   ): Promise<UfsReader> {
     const key = this.#check(path);
     const onHeaders = (answer: RawHeaders) => this.#headers?.note(path, fingerprint, answer);
@@ -566,7 +568,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
     const errorOf = (error: unknown) => this.#bucket.readError(key, error);
     const readInPlace = async (into: Uint8Array, first: number, signal?: AbortSignal) => {
-      const pin = { lengthBytes, signal, onRetried: onThrottled, onHeaders };
+      // A reader begins with a short range or the first one. Others would repeat the same headers.
+      const isLater = first > 0 && into.length > CHUNK_BYTES;
+      const pin = {
+        lengthBytes,
+        signal,
+        onRetried: onThrottled,
+        onCrcs,
+        ...(!isLater && { onHeaders }),
+      };
       return this.#bucket.getInto?.(key, { into, first, etag: fingerprint }, pin) ?? 0;
     };
     return new SequentialReader({ lengthBytes, fingerprint, open, readInPlace, errorOf });

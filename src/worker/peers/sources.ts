@@ -142,7 +142,10 @@ export class Sources implements BlockReads {
   async *#fromStore(block: ColdBlock, { startBytes, endBytes }: Span, attempt: Attempt): Pieces {
     const { storeFiles, stalledReads } = this.#deps;
     using buffer = dataPlane().pool.allocate(endBytes - startBytes);
-    const reading = storeFiles.read(block, buffer.bytes, startBytes, attempt);
+    const onCrcs = (crcs: Uint32Array) => {
+      buffer.crcs = crcs;
+    };
+    const reading = storeFiles.read(block, buffer.bytes, startBytes, { ...attempt, onCrcs });
     using piece = buffer.slice(0, await stalledReads.watch(block.place, reading));
     await dataPlane().crcsOf(piece);
     yield piece.slice();

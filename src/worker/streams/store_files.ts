@@ -21,7 +21,7 @@ import { isBlockStored, serialOf, storedRevisionIn } from "../../base/common/rev
 import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
 import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import { isFinal } from "../../ufs/store_error.ts";
-import type { UfsReader } from "../../ufs/under_file_system.ts";
+import type { ReadListener, UfsReader } from "../../ufs/under_file_system.ts";
 import {
   compareVersion,
   type FoundFile,
@@ -30,7 +30,6 @@ import {
 } from "../../ufs/version.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import type { ColdBlock, FileLayout, StorePlace as Place } from "../fetch/cold_block.ts";
-import type { Attempt } from "../fetch/range_scheduler.ts";
 import type { Mounts } from "./mounts.ts";
 
 /** Remembered fingerprints. Only bounds memory: for a forgotten one the masters are asked again. */
@@ -70,7 +69,7 @@ type Memo = {
 type Range = {
   readonly into: Uint8Array;
   readonly positionBytes: number;
-  readonly attempt: Pick<Attempt, "signal" | "onThrottled">;
+  readonly attempt: ReadListener & { readonly signal: AbortSignal };
 };
 
 export class StoreFiles {
@@ -158,12 +157,11 @@ export class StoreFiles {
     // Alluxio's client derives the offset from the id, which is wrong for the block of an edit.
     const { offsetBytes } = memo.told.block ?? block;
     const range = { ...inBlock, positionBytes: offsetBytes + inBlock.positionBytes };
-    const { onThrottled } = range.attempt;
     const { pinned } = memo;
     if (pinned !== null && ufs.capabilities.objects !== undefined)
       try {
         return await readAndClose(
-          await ufs.capabilities.objects.openVersion(path, pinned, onThrottled),
+          await ufs.capabilities.objects.openVersion(path, pinned, range.attempt),
           range,
         );
       } catch (error) {
