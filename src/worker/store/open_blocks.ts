@@ -52,6 +52,13 @@ export class OpenBlocks {
     }
   }
 
+  /** Takes over the open files of a block that was just made. */
+  adopt(entry: BlockEntry, open: OpenBlock, writer: PageWriter): void {
+    invariant(!this.#handles.has(entry.id), "a new block has no open file");
+    this.#handles.set(entry.id, { entry, opening: Promise.resolve(open), users: 0, writer });
+    this.#idleCount++;
+  }
+
   async release(handle: OpenHandle): Promise<void> {
     handle.users--;
     if (handle.users > 0) return;

@@ -127,32 +127,39 @@ export class PartialBlocks {
   }
 
   /** Finds or creates the entry, and becomes a user of it. */
-  async #use({ blockId, blockBytes, pieces, isLoad, isExtra = false }: Pages): Promise<BlockEntry> {
-    const { tiers, directories, reservations, commit } = this.#parts;
-    const id = partialIdOf(blockId);
+  async #use(pages: Pages): Promise<BlockEntry> {
+    const { tiers } = this.#parts;
+    const { blockId, blockBytes } = pages;
     if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
-    let entry = tiers.get(id);
-    if (entry === undefined) {
-      const reservation = await reservations.open(id, {
-        reserveBytes: isLoad ? blockBytes : lengthOfAll(pieces),
-        place: { expectedBytes: blockBytes },
-        isPinned: false,
-        isInUfs: true,
-        isOnProbation: true,
-        isExtra,
-      });
-      const files = directories.at(reservation.directory);
-      try {
-        await reservations.fit(reservation, 0, () => files.partial(id).create(blockBytes));
-      } catch (error) {
+    const known = tiers.get(partialIdOf(blockId));
+    if (known === undefined) return this.#create(pages);
+    tiers.use(known);
+    return known;
+  }
+
+  async #create({ blockId, blockBytes, pieces, isLoad, isExtra = false }: Pages) {
+    const { tiers, directories, reservations, open, commit } = this.#parts;
+    const id = partialIdOf(blockId);
+    const reservation = await reservations.open(id, {
+      reserveBytes: isLoad ? blockBytes : lengthOfAll(pieces),
+      place: { expectedBytes: blockBytes },
+      isPinned: false,
+      isInUfs: true,
+      isOnProbation: true,
+      isExtra,
+    });
+    const files = directories.at(reservation.directory);
+    const created = await reservations
+      .fit(reservation, 0, () => files.partial(id).create(blockBytes))
+      .catch(async (error: unknown) => {
         await files.retire(id, 0, false).catch(unlessOfDisk);
         reservations.cancel(reservation);
         throw error;
-      }
-      // A sparse file would be of no use as a spare one.
-      entry = commit({ ...reservation, isExposed: true }, 0);
-      this.#pages.set(entry, new PageSet(blockBytes));
-    }
+      });
+    // A sparse file would be of no use as a spare one.
+    const entry = commit({ ...reservation, isExposed: true }, 0);
+    this.#pages.set(entry, new PageSet(blockBytes));
+    open.adopt(entry, created.open, created.writer);
     tiers.use(entry);
     return entry;
   }

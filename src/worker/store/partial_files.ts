@@ -22,7 +22,8 @@ import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { PAGE_ENTRY_BYTES, pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { Disk, DiskFile, OpenMode } from "./disk.ts";
+import type { OpenBlock } from "./block_reader.ts";
+import type { Disk, DiskFile } from "./disk.ts";
 import { PageChecksumBuilder, type PageChecksums } from "./page_checksums.ts";
 
 const MAGIC = "RPPARTS1";
@@ -100,8 +101,11 @@ export class PageWriter {
   readonly #id: BlockId;
   readonly #data: DiskFile;
   readonly #table: DiskFile;
+  readonly #ownsData: boolean;
 
-  constructor(id: BlockId, data: DiskFile, table: DiskFile) {
+  /** @param ownsData false for the data file of readers, which is closed with them */
+  constructor(id: BlockId, data: DiskFile, table: DiskFile, ownsData = true) {
+    this.#ownsData = ownsData;
     this.#id = id;
     this.#data = data;
     this.#table = table;
@@ -121,7 +125,7 @@ export class PageWriter {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#data.close(), this.#table.close()]);
+    await Promise.all([this.#ownsData && this.#data.close(), this.#table.close()]);
   }
 }
 
@@ -138,10 +142,21 @@ export class PartialFiles {
     this.#disk = disk;
   }
 
-  async create(blockBytes: number): Promise<void> {
-    const table = emptyTable(this.#id, blockBytes);
-    await this.#disk.writeAll(this.#paths.table, table, false);
-    await this.#using(this.#paths.data, "create", (file) => file.truncate(blockBytes));
+  /** Makes the files, and leaves them open for the first pages. */
+  async create(blockBytes: number): Promise<{ open: OpenBlock; writer: PageWriter }> {
+    const table = await this.#disk.open(this.#paths.table, "create");
+    let file: DiskFile | undefined;
+    try {
+      await table.write(emptyTable(this.#id, blockBytes), 0);
+      file = await this.#disk.open(this.#paths.data, "create");
+      await file.truncate(blockBytes);
+    } catch (error) {
+      await Promise.allSettled([table.close(), file?.close()]);
+      throw error;
+    }
+    const crcs = new Uint32Array(pageCountOf(blockBytes));
+    const checksums = { blockId: this.#id, lengthBytes: blockBytes, crcs };
+    return { open: { file, checksums }, writer: new PageWriter(this.#id, file, table, false) };
   }
 
   async openWriter(): Promise<PageWriter> {
@@ -154,8 +169,9 @@ export class PartialFiles {
     }
   }
 
-  sync(): Promise<void> {
-    return this.#using(this.#paths.data, "reuse", (file) => file.sync());
+  async sync(): Promise<void> {
+    const file = await this.#disk.open(this.#paths.data, "reuse");
+    await file.sync().finally(() => file.close());
   }
 
   /** @throws RockpoolError DATA_LOSS when the table is damaged, NOT_FOUND when there is none */
@@ -169,10 +185,5 @@ export class PartialFiles {
       const text = `The page table ${this.#paths.table} is damaged: ${error.message}`;
       throw new RockpoolError("DATA_LOSS", text, "Its pages are fetched again", { cause: error });
     }
-  }
-
-  async #using(path: string, mode: OpenMode, work: (file: DiskFile) => Promise<void>) {
-    const file = await this.#disk.open(path, mode);
-    await work(file).finally(() => file.close());
   }
 }

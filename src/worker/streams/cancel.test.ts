@@ -1,5 +1,12 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -13,6 +20,7 @@ import { openChannel } from "../../network/rpc/channel.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { CLUSTER_FILE } from "../masters/home_cluster.ts";
 import { PLACEMENT_FILE } from "../masters/placement_id.ts";
+import { decodePageTable } from "../store/partial_files.ts";
 import type { Fixture } from "../worker_fixture.ts";
 import { until, withWorker } from "../worker_fixture.ts";
 
@@ -161,10 +169,18 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
   const blocks = () =>
     names(blocksFolder).filter((name) => name !== CLUSTER_FILE && name !== PLACEMENT_FILE);
   const sizeOf = (name: string) => statSync(join(blocksFolder, name)).size;
-  await until(
-    () =>
-      worker.status().tiers[0]?.usedBytes === blocks().reduce((sum, name) => sum + sizeOf(name), 0),
-  );
+  // A cold read that found no room for all its ranges leaves a partial block.
+  const pagesOf = (name: string) =>
+    decodePageTable(readFileSync(join(blocksFolder, "checksums", name))).pages.bytes;
+  const sum = (lengths: readonly number[]) => lengths.reduce((all, one) => all + one, 0);
+  const storedBytes = () => {
+    try {
+      return sum([...blocks().map(sizeOf), ...names(join(blocksFolder, "partial")).map(pagesOf)]);
+    } catch {
+      return null; // a file is being made or renamed
+    }
+  };
+  await until(() => worker.status().tiers[0]?.usedBytes === storedBytes());
   for (const name of blocks()) assert.equal(sizeOf(name), lengthBytes);
   const made = join(ufsFolder, "new");
   // A file that is given up may vanish between `names` and `statSync`.
