@@ -11,6 +11,8 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
+import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { TransientMap } from "../../base/common/transient_map.ts";
 import type { Timer, World } from "../../base/world/ports.ts";
 import { Latch } from "../../base/world/waiting.ts";
@@ -26,6 +28,7 @@ import {
   type RangeRequest,
   RangeScheduler,
 } from "./range_scheduler.ts";
+import { UnreadRanges } from "./unread_ranges.ts";
 
 const IDLE_TTL_MS = 30_000;
 const PIECE_BYTES_MIN = 512 * 1024;
@@ -55,6 +58,8 @@ export type Extent = Span & {
   users: number;
   /** Whether no later reader needs it. */
   isSpent: boolean;
+  /** Its block, if it was cached before its reader came to its end. */
+  unreadOf?: BlockId | undefined;
 };
 
 export type ExtentsDeps = Pick<World, "clock" | "timers"> & {
@@ -84,6 +89,7 @@ function coalesced(pieces: readonly Payload[]): readonly Payload[] {
 }
 
 export class Extents {
+  readonly unread: UnreadRanges;
   readonly #deps: ExtentsDeps;
   readonly #scheduler: RangeScheduler;
   readonly #byBlock = new TransientMap<string, readonly Extent[]>();
@@ -93,6 +99,7 @@ export class Extents {
 
   constructor(deps: ExtentsDeps) {
     this.#deps = deps;
+    this.unread = new UnreadRanges(deps.timers);
     this.#scheduler = new RangeScheduler(deps.limits, deps, (ageMs) => this.#reclaim(ageMs));
   }
 
@@ -104,6 +111,11 @@ export class Extents {
   /** Whether a range would start at once. Read-ahead is never queued: a seek cancels nothing. */
   admits(block: ColdBlock, lengthBytes: number, purpose: Purpose): boolean {
     return this.#scheduler.admits(costOf(block, lengthBytes, purpose === "demand"));
+  }
+
+  /** The bytes of all ranges that are on their way from a block's kind of source. */
+  runningBytesOf(block: ColdBlock): number {
+    return this.#scheduler.runningBytesOf(costOf(block, 0, false));
   }
 
   start(block: ColdBlock, span: Span, purpose: Purpose): Extent {
@@ -192,6 +204,7 @@ export class Extents {
     this.#isStopped = true;
     this.#scheduler.stop();
     for (const extent of this.#idle.keys()) this.#drop(extent);
+    while (this.unread.dropNewest());
     await Promise.all([...this.#byBlock.values()].flat().map(({ settled }) => settled));
   }
 
@@ -220,6 +233,9 @@ export class Extents {
       block,
       purpose,
     );
+    // Short ranges are those of small files and slow readers.
+    const isLong = purpose === "readAhead" && lengthBytes > CHUNK_BYTES && !range.isFromPeer;
+    if (isLong && !extent.isSpent) extent.unreadOf = blockId;
     extent.isSpent = true;
     return null;
   }
@@ -245,10 +261,13 @@ export class Extents {
     const others = (this.#byBlock.get(extent.key) ?? []).filter((other) => other !== extent);
     if (others.length > 0) this.#byBlock.set(extent.key, others);
     else this.#byBlock.delete(extent.key);
-    extent.range?.release();
+    const { range, unreadOf } = extent;
+    if (range === null || unreadOf === undefined || this.#isStopped) range?.release();
+    else this.unread.keep(unreadOf, extent, range);
   }
 
   #reclaim(ageMinMs: number): boolean {
+    if (this.unread.dropNewest()) return true;
     const [oldest] = this.#idle;
     if (oldest === undefined || this.#deps.clock.monotonicMs() - oldest[1].sinceMs < ageMinMs)
       return false;

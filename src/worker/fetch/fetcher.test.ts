@@ -13,14 +13,17 @@ import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { readBlockCall } from "../../network/rpc/read_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
+import { BlockReader } from "../store/block_reader.ts";
+import { readBlock } from "../streams/block_calls_fixture.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 
 const { methods } = BlockWorker;
 const BLOCK_BYTES = 4 * MiB + 1000;
 const FILE = randomBytes(3 * BLOCK_BYTES);
 
-/** Each path has the bytes of FILE. */
+/** Each path has the same bytes. */
 class CountingStore extends LocalUnderFileSystem {
+  content = FILE;
   readonly ranges: { start: number; end: number }[] = [];
   fingerprint = "v";
   /** May delay or fail a read. */
@@ -35,12 +38,12 @@ class CountingStore extends LocalUnderFileSystem {
       version: {
         fingerprint: this.fingerprint,
         formerFingerprints: [],
-        lengthBytes: FILE.length,
+        lengthBytes: this.content.length,
       },
       read: async (into, start) => {
         this.ranges.push({ start, end: start + into.length });
         await this.gate(start);
-        return FILE.copy(into, 0, start);
+        return this.content.copy(into, 0, start);
       },
       close: async () => {},
     };
@@ -162,6 +165,24 @@ test("read-ahead runs in parallel and into the next block, and a seek has none",
       start < 3 * MiB || until(() => store.ranges.some(({ end }) => end > BLOCK_BYTES));
     await read({});
     assert.ok(store.fetchedBytes > BLOCK_BYTES);
+  }));
+
+test("a reader that never waits gets long ranges, mostly from memory, and leaves none there", (t) =>
+  withStore(async ({ requestOf, store, fixture }) => {
+    store.content = randomBytes(64 * MiB);
+    const blockSize = store.content.length;
+    fixture.master.placeOf = () => ({ length: blockSize, blockSizeBytes: blockSize });
+    const { blockId, openUfsBlockOptions } = requestOf({});
+    const block = { blockId, openUfsBlockOptions: { ...openUfsBlockOptions, blockSize } };
+    const diskReads = t.mock.method(BlockReader.prototype, "read").mock;
+    for (let offset = 0; offset < 50 * MiB; offset += MiB) {
+      const bytes = await readBlock(fixture.channel, { ...block, offset, length: MiB });
+      assert.ok(bytes.equals(store.content.subarray(offset, offset + MiB)), `${offset}`);
+      await until(() => usedBytes(fixture) === store.fetchedBytes);
+    }
+    assert.ok(store.ranges.length <= 22, `${store.ranges.length} requests`);
+    assert.ok(diskReads.callCount() <= 25, `${diskReads.callCount()} reads from the disk`);
+    await until(() => fixture.heldBytes() === 0);
   }));
 
 test("an owner fetches all parts of a peer's long range together, and nothing else", () =>

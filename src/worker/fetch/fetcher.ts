@@ -9,6 +9,7 @@ import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
 import { CHUNK_BYTES, PAGE_BYTES, SMALL_FILE_BYTES } from "../../base/common/limits.ts";
 import type { World } from "../../base/world/ports.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
+import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -19,7 +20,7 @@ import type { Fetched } from "./extents.ts";
 import { type Extent, Extents, type LoadPurpose, type Purpose } from "./extents.ts";
 import type { Span } from "./ordered_read.ts";
 import type { FetchLimits } from "./range_scheduler.ts";
-import { ReadAhead, type Run } from "./read_ahead.ts";
+import { ReadAhead, type Run, windowAfter } from "./read_ahead.ts";
 
 const MiB = 1024 * 1024;
 /** Long enough to hide the time to the first byte. */
@@ -158,6 +159,13 @@ export class Fetcher {
   /** Whether a read from this position of a block continues one that has needed the store. */
   follows(id: BlockId, { offsetInFile = 0 }: OpenUfsBlockOptions, startBytes: number): boolean {
     return this.#readAhead.hasRunAt(fileIdOfBlock(id), offsetInFile + startBytes);
+  }
+
+  /** The first bytes of a cached span, if they were read ahead and are still in memory. */
+  takeUnread({ id }: ColdBlock, span: Span): readonly Payload[] | null {
+    const pieces = this.#extents.unread.take(id, span);
+    if (pieces !== null) this.#deps.store.noteServed(id, lengthOfAll(pieces));
+    return pieces;
   }
 
   /**
@@ -315,14 +323,27 @@ export class Fetcher {
     // Relayed ranges may exceed the window, since unread extra replicas do not evict each other.
     const promptBytesMax = block.relay === undefined ? windowBytes : wantedBytes;
     const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), promptBytesMax);
+    run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
     const plan = {
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
-      rangeBytes: Math.max(rangeBytesOf(Math.min(wantedBytes, totalBytes)), promptBytes),
+      rangeBytes: Math.max(this.#rangeBytesOf(run, block, wantedBytes, totalBytes), promptBytes),
     };
-    run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
     let next: ColdBlock | null = block;
     while (next !== null && this.#prefetch(run, next, plan)) next = nextOf(next);
+  }
+
+  /**
+   * Short ranges spread a short window over many connections, each of which is slow. They only cost
+   * requests when the reader has long kept behind its window, or other readers use the connections.
+   */
+  #rangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number, totalBytes: number): number {
+    const earnedBytes = run.windowBytes > 0 ? windowAfter(run.nextBytes - run.startBytes) : 0;
+    const ownBytes = Math.min(Math.max(wantedBytes, earnedBytes), totalBytes);
+    const othersBytes = this.#extents.runningBytesOf(block) - (run.plannedBytes - run.nextBytes);
+    const allBytes = Math.min(ownBytes + Math.max(0, othersBytes), totalBytes);
+    const shareBytes = 2 ** Math.ceil(Math.log2(allBytes / RANGES_PER_WINDOW));
+    return Math.max(Math.min(pageEnd(ownBytes), Math.max(MiB, shareBytes)), PAGE_BYTES);
   }
 
   /** @returns whether the plan goes on in the next block */
@@ -370,10 +391,4 @@ export class Fetcher {
 
 function noteSequential({ relay }: ColdBlock): void {
   if (relay !== undefined) relay.isSequential = true;
-}
-
-/** Many short ranges for a short window, since each connection is slow. */
-function rangeBytesOf(windowBytes: number): number {
-  const shareBytes = 2 ** Math.ceil(Math.log2(windowBytes / RANGES_PER_WINDOW));
-  return Math.max(Math.min(windowBytes, MiB), shareBytes, PAGE_BYTES);
 }

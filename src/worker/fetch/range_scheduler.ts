@@ -109,6 +109,11 @@ export class RangeScheduler {
     return true;
   }
 
+  /** The bytes of the running ranges that share a limit with this one. */
+  runningBytesOf(cost: RangeCost): number {
+    return this.#loadOf(cost).runningBytes;
+  }
+
   fetch(request: RangeRequest): Promise<FetchedRange> {
     if (this.#isStopped) return Promise.reject(stopped());
     return new Promise((resolve, reject) => {

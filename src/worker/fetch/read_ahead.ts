@@ -34,6 +34,11 @@ function continues({ nextBytes }: Run, positionBytes: number): boolean {
   return positionBytes >= nextBytes && positionBytes < nextBytes + PAGE_BYTES;
 }
 
+/** The window that a run needs when its reader has to wait after so many sequential bytes. */
+export function windowAfter(lengthBytes: number): number {
+  return lengthBytes < SHORT_RUN_BYTES ? lengthBytes : GROWTH * lengthBytes;
+}
+
 export class ReadAhead {
   readonly #runs = new BoundedMap<InodeId, Run[]>(FILES_MAX);
   /** Files with large windows by their last read, the oldest first. */
@@ -65,8 +70,7 @@ export class ReadAhead {
 
   /** Notes that the reader waits for the store, after so many sequential bytes. */
   noteStall(run: Run, lengthBytes: number): void {
-    const windowBytes = lengthBytes < SHORT_RUN_BYTES ? lengthBytes : GROWTH * lengthBytes;
-    run.windowBytes = Math.max(run.windowBytes, windowBytes);
+    run.windowBytes = Math.max(run.windowBytes, windowAfter(lengthBytes));
   }
 
   /** Cuts a window to its file's part of the bytes that all files together may read ahead. */

@@ -11,7 +11,7 @@ import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import { isInUfs } from "./cache_jobs.ts";
-import { isOfPeer, readCached } from "./cached_batch.ts";
+import { isOfPeer, readCached, takeUnread } from "./cached_batch.ts";
 import { ColdSource } from "./cold_source.ts";
 import type { BlockRange, BlockSource, ReadDeps } from "./read_types.ts";
 import type { Located } from "./store_files.ts";
@@ -87,7 +87,12 @@ function localSource(
     kind: "local",
     expectedOrigin: "cache",
     endBytes,
-    read: (startBytes) => readCached(reader, range, followed, { startBytes, endBytes }, deps),
+    async read(startBytes) {
+      const span = { startBytes, endBytes };
+      return (
+        takeUnread(range, followed, span, deps) ?? readCached(reader, range, followed, span, deps)
+      );
+    },
     close: () => reader.close(),
   };
 }

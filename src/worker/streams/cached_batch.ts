@@ -5,6 +5,7 @@
 
 import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
+import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Demand } from "../fetch/fetcher.ts";
@@ -47,16 +48,35 @@ export async function readCached(
   span: Span,
   deps: ReadDeps,
 ): Promise<Batch> {
-  const { startBytes } = span;
-  const { endBytes } = firstBatchOf(span, range, BATCH_MESSAGES_MAX);
+  const { startBytes, endBytes } = firstBatchOf(span, range, BATCH_MESSAGES_MAX);
   const payload = await reader.read(startBytes, endBytes - startBytes, range.isVerifiedByReader);
-  const served = { startBytes, endBytes: startBytes + payload.length };
-  if (
-    followed === null ||
-    !deps.fetcher.noteCachedRead(followed, demandOf(range, followed, served))
-  )
-    return { pieces: [payload], origin: "cache" };
-  return { pieces: [payload], origin: deps.store.isExtra(followed.id) ? "peer" : "store" };
+  if (followed === null) return { pieces: [payload], origin: "cache" };
+  return followedBatch([payload], startBytes, range, followed, deps);
+}
+
+/** The same without the disk; null unless the bytes were read ahead and are still in memory. */
+export function takeUnread(
+  range: BlockRange,
+  followed: ColdBlock | null,
+  span: Span,
+  deps: ReadDeps,
+): Batch | null {
+  if (followed === null) return null;
+  const pieces = deps.fetcher.takeUnread(followed, firstBatchOf(span, range, BATCH_MESSAGES_MAX));
+  return pieces && followedBatch(pieces, span.startBytes, range, followed, deps);
+}
+
+function followedBatch(
+  pieces: readonly Payload[],
+  startBytes: number,
+  range: BlockRange,
+  block: ColdBlock,
+  { fetcher, store }: ReadDeps,
+): Batch {
+  const served = { startBytes, endBytes: startBytes + lengthOfAll(pieces) };
+  if (!fetcher.noteCachedRead(block, demandOf(range, block, served)))
+    return { pieces, origin: "cache" };
+  return { pieces, origin: store.isExtra(block.id) ? "peer" : "store" };
 }
 
 /** A batch ends with a page, so that the next ones keep their stored checksums. */

@@ -9,7 +9,7 @@ import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Fetched } from "../fetch/extents.ts";
-import { demandOf, firstBatchOf, isOfPeer, readCached } from "./cached_batch.ts";
+import { demandOf, firstBatchOf, isOfPeer, readCached, takeUnread } from "./cached_batch.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./read_types.ts";
 
 export class ColdSource implements BlockSource {
@@ -68,7 +68,9 @@ export class ColdSource implements BlockSource {
   async #fromCache(startBytes: number, endBytes: number): Promise<Batch | null> {
     const { store } = this.#deps;
     const { id } = this.#block;
-    let batch: Batch | null = null;
+    const followed = isOfPeer(this.#range) ? null : this.#block;
+    let batch = takeUnread(this.#range, followed, { startBytes, endBytes }, this.#deps);
+    if (batch !== null) return batch;
     try {
       // A partial block may become whole while it is opened.
       const reader = (await store.partial.openReader(id)) ?? (await store.openReader(id));
@@ -80,7 +82,6 @@ export class ColdSource implements BlockSource {
           this.#deps.fetcher.cachedEnd(this.#block, { startBytes, endBytes }),
         );
         if (end <= startBytes) return null;
-        const followed = isOfPeer(this.#range) ? null : this.#block;
         const span = { startBytes, endBytes: end };
         batch = await readCached(reader, this.#range, followed, span, this.#deps);
       } finally {
