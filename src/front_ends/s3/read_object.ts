@@ -192,11 +192,8 @@ async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean):
   // After the first bytes, with which a worker has got the headers.
   const headers = { ...reply.headers };
   try {
-    for (const [name, value] of (await storedHeaders(
-      objects.files,
-      object.status,
-      call.headerCache,
-    )) ?? [])
+    const stored = await storedHeaders(objects.files, object.status, call.headerCache);
+    for (const [name, value] of stored ?? [])
       if (parameter(request, `response-${name}`) === null) headers[name] = value;
     for (const [name, value] of Object.entries(headers)) checkHeaderValue(name, `${value}`);
   } catch (error) {

@@ -3,6 +3,7 @@
  * by reference.
  * @module
  */
+import { LONG_CHUNK_BYTES } from "../../base/common/limits.ts";
 import type { Endpoint } from "../../data_plane/link.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { Http2Connection } from "../h2/connection.ts";
@@ -59,9 +60,13 @@ export class ThreadStream implements CallStream {
   }
 
   send(message: Outgoing, onTaken: () => void): void {
+    // Long chunks go in pairs: one alone would fill the sender's limit.
+    const isFirstOfPair =
+      message.length >= LONG_CHUNK_BYTES && this.#sentBytes < ACKNOWLEDGED_BYTES;
     this.#sentBytes += message.length;
+    const isDue = this.#sentBytes >= ACKNOWLEDGED_BYTES && !isFirstOfPair;
     // Behind a message that waits, all count against the sender's limit.
-    const mayWait = this.#untaken.length > 0 || this.#sentBytes >= ACKNOWLEDGED_BYTES;
+    const mayWait = this.#untaken.length > 0 || isDue;
     const isAcknowledged = this.isOpen && mayWait;
     if (!(message instanceof FramedChunk)) this.#thread.send("send", message, null, isAcknowledged);
     else this.#thread.send("send", message.head, message.data, isAcknowledged);

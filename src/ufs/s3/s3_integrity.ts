@@ -8,6 +8,7 @@
  */
 import { Readable, type Writable } from "node:stream";
 import { messageOf } from "../../base/common/errors.ts";
+import { BODY_HASH } from "./s3_lean_signer.ts";
 import { flatBytesOf, UploadBody } from "./upload_body.ts";
 
 export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
@@ -109,7 +110,7 @@ class Attempt {
     const { protocol, headers } = args.request as Request; // as all of the SDK's
     this.wasUnsigned = this.#way.isUnsigned && protocol === "https:";
     const hash = this.wasUnsigned ? UNSIGNED_PAYLOAD : await this.#body.sha256();
-    headers["x-amz-content-sha256"] = hash;
+    headers[BODY_HASH] = hash;
     return next(args);
   };
 

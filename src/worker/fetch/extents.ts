@@ -11,7 +11,6 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
-import type { BlockId } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { TransientMap } from "../../base/common/transient_map.ts";
 import type { Timer, World } from "../../base/world/ports.ts";
@@ -58,8 +57,8 @@ export type Extent = Span & {
   users: number;
   /** Whether no later reader needs it. */
   isSpent: boolean;
-  /** Its block, if it was cached before its reader came to its end. */
-  unreadOf?: BlockId | undefined;
+  /** Whether it was cached before its reader came to its end. */
+  isUnread?: boolean;
 };
 
 export type ExtentsDeps = Pick<World, "clock" | "timers"> & {
@@ -89,7 +88,7 @@ function coalesced(pieces: readonly Payload[]): readonly Payload[] {
 }
 
 export class Extents {
-  readonly unread: UnreadRanges;
+  readonly #unread: UnreadRanges;
   readonly #deps: ExtentsDeps;
   readonly #scheduler: RangeScheduler;
   readonly #byBlock = new TransientMap<string, readonly Extent[]>();
@@ -99,7 +98,7 @@ export class Extents {
 
   constructor(deps: ExtentsDeps) {
     this.#deps = deps;
-    this.unread = new UnreadRanges(deps.timers);
+    this.#unread = new UnreadRanges(deps.timers);
     this.#scheduler = new RangeScheduler(deps.limits, deps, (ageMs) => this.#reclaim(ageMs));
   }
 
@@ -194,6 +193,11 @@ export class Extents {
     }
   }
 
+  /** See `UnreadRanges.take`. */
+  takeUnread(block: ColdBlock, span: Span): readonly Payload[] | null {
+    return this.#unread.take(keyOf(block), span);
+  }
+
   /** Drops the extents of a block that are only in memory. */
   dropIdle(block: ColdBlock): void {
     for (const extent of this.of(block)) if (extent.users === 0) this.#drop(extent);
@@ -204,7 +208,7 @@ export class Extents {
     this.#isStopped = true;
     this.#scheduler.stop();
     for (const extent of this.#idle.keys()) this.#drop(extent);
-    while (this.unread.dropNewest());
+    while (this.#unread.dropNewest());
     await Promise.all([...this.#byBlock.values()].flat().map(({ settled }) => settled));
   }
 
@@ -233,9 +237,9 @@ export class Extents {
       block,
       purpose,
     );
-    // Short ranges are those of small files and slow readers.
+    // Small files are read ahead long before their readers come.
     const isLong = purpose === "readAhead" && lengthBytes > CHUNK_BYTES && !range.isFromPeer;
-    if (isLong && !extent.isSpent) extent.unreadOf = blockId;
+    extent.isUnread = isLong && !extent.isSpent;
     extent.isSpent = true;
     return null;
   }
@@ -261,13 +265,18 @@ export class Extents {
     const others = (this.#byBlock.get(extent.key) ?? []).filter((other) => other !== extent);
     if (others.length > 0) this.#byBlock.set(extent.key, others);
     else this.#byBlock.delete(extent.key);
-    const { range, unreadOf } = extent;
-    if (range === null || unreadOf === undefined || this.#isStopped) range?.release();
-    else this.unread.keep(unreadOf, extent, range);
+    const { range, isUnread = false } = extent;
+    const { pool } = dataPlane();
+    const isKept = isUnread && !this.#isStopped && pool.hasSpare(pool.capacityBytes / 2);
+    if (range === null || !isKept) range?.release();
+    else {
+      this.#unread.keep(extent.key, extent, range);
+      queueMicrotask(() => this.#scheduler.dispatch()); // its memory can now be reclaimed
+    }
   }
 
   #reclaim(ageMinMs: number): boolean {
-    if (this.unread.dropNewest()) return true;
+    if (this.#unread.dropNewest()) return true;
     const [oldest] = this.#idle;
     if (oldest === undefined || this.#deps.clock.monotonicMs() - oldest[1].sinceMs < ageMinMs)
       return false;

@@ -162,9 +162,9 @@ export class Fetcher {
   }
 
   /** The first bytes of a cached span, if they were read ahead and are still in memory. */
-  takeUnread({ id }: ColdBlock, span: Span): readonly Payload[] | null {
-    const pieces = this.#extents.unread.take(id, span);
-    if (pieces !== null) this.#deps.store.noteServed(id, lengthOfAll(pieces));
+  takeUnread(block: ColdBlock, span: Span): readonly Payload[] | null {
+    const pieces = this.#extents.takeUnread(block, span);
+    if (pieces !== null) this.#deps.store.noteServed(block.id, lengthOfAll(pieces));
     return pieces;
   }
 
@@ -314,36 +314,41 @@ export class Fetcher {
     if (wantedBytes <= 0) return;
     const cacheBytes = block.isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
     const totalBytes = Math.min(limits.memoryBytes / 2, cacheBytes);
+    run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
+    const longBytes = this.#longRangeBytesOf(run, block, wantedBytes);
     const windowBytes = this.#readAhead.shareOf(
       fileId,
-      wantedBytes,
+      Math.max(wantedBytes, longBytes),
       totalBytes,
       clock.monotonicMs(),
     );
     // Relayed ranges may exceed the window, since unread extra replicas do not evict each other.
     const promptBytesMax = block.relay === undefined ? windowBytes : wantedBytes;
     const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), promptBytesMax);
-    run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
     const plan = {
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
-      rangeBytes: Math.max(this.#rangeBytesOf(run, block, wantedBytes, totalBytes), promptBytes),
+      rangeBytes: Math.max(
+        rangeBytesOf(Math.min(wantedBytes, totalBytes)),
+        Math.min(longBytes, powerOfTwoUpTo(windowBytes)),
+        promptBytes,
+      ),
     };
     let next: ColdBlock | null = block;
     while (next !== null && this.#prefetch(run, next, plan)) next = nextOf(next);
   }
 
   /**
-   * Short ranges spread a short window over many connections, each of which is slow. They only cost
-   * requests when the reader has long kept behind its window, or other readers use the connections.
+   * Short ranges from the store only cost requests when a reader has long kept behind its window,
+   * or when other readers use the connections. A range is at most half of its window or run.
    */
-  #rangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number, totalBytes: number): number {
-    const earnedBytes = run.windowBytes > 0 ? windowAfter(run.nextBytes - run.startBytes) : 0;
-    const ownBytes = Math.min(Math.max(wantedBytes, earnedBytes), totalBytes);
+  #longRangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number): number {
+    if (block.relay !== undefined) return 0;
+    const lengthBytes = run.windowBytes > 0 ? run.nextBytes - run.startBytes : 0;
     const othersBytes = this.#extents.runningBytesOf(block) - (run.plannedBytes - run.nextBytes);
-    const allBytes = Math.min(ownBytes + Math.max(0, othersBytes), totalBytes);
-    const shareBytes = 2 ** Math.ceil(Math.log2(allBytes / RANGES_PER_WINDOW));
-    return Math.max(Math.min(pageEnd(ownBytes), Math.max(MiB, shareBytes)), PAGE_BYTES);
+    const allBytes = Math.max(wantedBytes, windowAfter(lengthBytes)) + Math.max(0, othersBytes);
+    const halfBytes = powerOfTwoUpTo(Math.max(wantedBytes, lengthBytes) / 2);
+    return Math.min(rangeBytesOf(allBytes), halfBytes, this.#rangeBytesMax);
   }
 
   /** @returns whether the plan goes on in the next block */
@@ -391,4 +396,14 @@ export class Fetcher {
 
 function noteSequential({ relay }: ColdBlock): void {
   if (relay !== undefined) relay.isSequential = true;
+}
+
+/** Many short ranges for a short window, since each connection is slow. */
+function rangeBytesOf(windowBytes: number): number {
+  const shareBytes = 2 ** Math.ceil(Math.log2(windowBytes / RANGES_PER_WINDOW));
+  return Math.max(Math.min(windowBytes, MiB), shareBytes, PAGE_BYTES);
+}
+
+function powerOfTwoUpTo(bytes: number): number {
+  return 2 ** Math.floor(Math.log2(bytes));
 }

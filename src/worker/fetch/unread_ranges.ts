@@ -3,7 +3,6 @@
  * needs no read from the disk. The cache has their bytes, so any of them may be dropped at any time.
  * @module
  */
-import type { BlockId } from "../../base/common/ids.ts";
 import type { Timer, World } from "../../base/world/ports.ts";
 import { type Payload, sliceAll } from "../../data_plane/payload.ts";
 import type { Span } from "./ordered_read.ts";
@@ -12,7 +11,7 @@ import type { FetchedRange } from "./range_scheduler.ts";
 /** For a slower reader, a read from the disk costs little. */
 const TTL_MS = 2000;
 
-type Unread = Span & { readonly id: BlockId; readonly range: FetchedRange; readonly ttl: Timer };
+type Unread = Span & { readonly key: string; readonly range: FetchedRange; readonly ttl: Timer };
 
 export class UnreadRanges {
   readonly #timers: World["timers"];
@@ -23,17 +22,17 @@ export class UnreadRanges {
     this.#timers = timers;
   }
 
-  /** Takes over the range. */
-  keep(id: BlockId, { startBytes, endBytes }: Span, range: FetchedRange): void {
+  /** Takes over the range. @param key of its block */
+  keep(key: string, { startBytes, endBytes }: Span, range: FetchedRange): void {
     const ttl = this.#timers.after(TTL_MS, () => this.#drop(unread));
-    const unread = { id, startBytes, endBytes, range, ttl };
+    const unread = { key, startBytes, endBytes, range, ttl };
     this.#all.push(unread);
   }
 
   /** The first bytes of a span; null when they are not here. */
-  take(id: BlockId, { startBytes, endBytes }: Span): readonly Payload[] | null {
+  take(key: string, { startBytes, endBytes }: Span): readonly Payload[] | null {
     const unread = this.#all.find(
-      (one) => one.id === id && one.startBytes <= startBytes && startBytes < one.endBytes,
+      (one) => one.key === key && one.startBytes <= startBytes && startBytes < one.endBytes,
     );
     if (unread === undefined) return null;
     const { pieces } = unread.range;

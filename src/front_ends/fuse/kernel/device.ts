@@ -167,7 +167,8 @@ export class FuseDevice implements KernelCache {
 
   /**
    * A killed program stays until its request is answered, whatever that is. Interrupts do not
-   * suffice to find it: none comes for the files that it closes as it ends.
+   * suffice to find it: none comes for the files that it closes as it ends. The timer also keeps
+   * the process alive while a data thread reads the device.
    */
   #watchKilled(): void {
     let earlier: readonly FuseRequest[] = [];
@@ -176,7 +177,7 @@ export class FuseDevice implements KernelCache {
         if (this.#pending.has(unique) && isKilled(pid))
           this.send(unique, statusAnswer(unique, constants.errno.EINTR));
       earlier = [...this.#pending.values()];
-    }, GIVE_UP_AFTER_MS).unref();
+    }, GIVE_UP_AFTER_MS);
   }
 
   #take(message: Buffer): void {
