@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createConfiguration } from "../base/conf/configuration.ts";
 import { cpuQuota } from "../base/world/cpu_quota.ts";
-import { defaultThreadCount, saturatedThreads } from "./data_plane.ts";
+import { defaultThreadCount, fetchMemoryOf, saturatedThreads } from "./data_plane.ts";
 
 test("small hosts and containers get no data threads", () => {
   const counts = [2, 3, 4, 9, 192].map((cores) =>
@@ -10,6 +11,19 @@ test("small hosts and containers get no data threads", () => {
   assert.deepEqual(counts, [0, 0, 2, 4, 16]);
   assert.equal(defaultThreadCount({ cores: 64, memoryBytes: 2 ** 29 }), 0);
   assert.equal(defaultThreadCount({ cores: 64, memoryBytes: 2 ** 31 }), 4);
+});
+
+test("a worker's fetch memory follows its host, unless it is set", () => {
+  const mibOf = (cores: number, gib: number, ...values: string[]) => {
+    const name = "rockpool.worker.fetch.memory";
+    const assignments = values.map((value) => ({ name, value, origin: "site" }));
+    const configuration = createConfiguration([{ source: "SITE_PROPERTY", assignments }]);
+    return fetchMemoryOf(configuration, { cores, memoryBytes: gib * 2 ** 30 }) / 2 ** 20;
+  };
+  assert.deepEqual(
+    [mibOf(2, 64), mibOf(8, 64), mibOf(192, 64), mibOf(192, 2), mibOf(192, 64, "256MB")],
+    [256, 512, 1024, 256, 256],
+  );
 });
 
 test("the lowest CPU quota of a process's control groups counts", () => {

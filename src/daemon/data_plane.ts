@@ -20,6 +20,8 @@ const THREADS_MAX = 16;
 /** Each thread needs a heap, and buffers for its connections. */
 const MEMORY_PER_THREAD_BYTES = 512 * MiB;
 const BUFFERS_PER_THREAD_BYTES = 64 * MiB;
+/** A worker's fetches grow with its threads, up to a share of the host's memory. */
+const FETCHES = { bytesPerThread: 128 * MiB, bytesMax: 1024 * MiB, hostShare: 1 / 8 };
 /** For a worker's chunks in transit and its uploads, beside its fetches. */
 const WORKER_BUFFERS_BYTES = 512 * MiB;
 
@@ -42,19 +44,26 @@ function thisHost(): Host {
   };
 }
 
-function threadCountOf(kind: string, configuration: Configuration): number {
+function threadCountOf(kind: string, configuration: Configuration, host = thisHost()): number {
   if (!DATA_DAEMONS.includes(kind)) return 0;
   const readerCount = kind === "worker" ? configuration.get(WorkerKeys.readerProcesses) : null;
-  return configuration.get(CommonKeys.dataThreads) ?? readerCount ?? defaultThreadCount(thisHost());
+  return configuration.get(CommonKeys.dataThreads) ?? readerCount ?? defaultThreadCount(host);
+}
+
+/** A worker's budget for ranges on their way. Its read-ahead must fill the host's link. */
+export function fetchMemoryOf(configuration: Configuration, host = thisHost()): number {
+  const bytes = configuration.get(WorkerKeys.fetchMemory);
+  if (configuration.isSet(WorkerKeys.fetchMemory)) return bytes;
+  const { bytesPerThread, bytesMax, hostShare } = FETCHES;
+  const wantedBytes = bytesPerThread * threadCountOf("worker", configuration, host);
+  return Math.max(bytes, Math.floor(Math.min(wantedBytes, bytesMax, hostShare * host.memoryBytes)));
 }
 
 export async function startDataPlane(kind: string, context: DaemonContext): Promise<void> {
   const { configuration, telemetry, scriptFolder, fatal } = context;
   const threadCount = threadCountOf(kind, configuration);
   const ownBytes =
-    kind === "worker"
-      ? configuration.get(WorkerKeys.fetchMemory) + WORKER_BUFFERS_BYTES
-      : CLIENT_BUDGET_BYTES;
+    kind === "worker" ? fetchMemoryOf(configuration) + WORKER_BUFFERS_BYTES : CLIENT_BUDGET_BYTES;
   const budgetBytes =
     configuration.get(CommonKeys.bufferMemory) ?? ownBytes + threadCount * BUFFERS_PER_THREAD_BYTES;
   const flavour = configuration.get(CommonKeys.rockpoolCore);

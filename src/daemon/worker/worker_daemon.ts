@@ -51,6 +51,7 @@ import {
   processUser,
   warnOfLoopback,
 } from "../daemon.ts";
+import { fetchMemoryOf } from "../data_plane.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { requireOwnPorts } from "../own_ports.ts";
 import { type S3Service, startWorkerS3, workerS3Ports } from "../s3_service.ts";
@@ -111,7 +112,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
       .map((value) => ({ name: "node", value })),
     storage: storageOptions(configuration),
     fetch: {
-      memoryBytes: configuration.get(WorkerKeys.fetchMemory),
+      memoryBytes: fetchMemoryOf(configuration),
       concurrency: configuration.get(WorkerKeys.fetchConcurrency),
       fillsBlocks: configuration.get(WorkerKeys.fillsBlocks),
       prefetchesFiles: configuration.get(WorkerKeys.prefetchesFiles),

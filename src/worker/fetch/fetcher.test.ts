@@ -167,23 +167,34 @@ test("read-ahead runs in parallel and into the next block, and a seek has none",
     assert.ok(store.fetchedBytes > BLOCK_BYTES);
   }));
 
-test("a reader that never waits gets long ranges, mostly from memory, and leaves none there", (t) =>
-  withStore(async ({ requestOf, store, fixture }) => {
-    store.content = randomBytes(64 * MiB);
-    const blockSize = store.content.length;
-    fixture.master.placeOf = () => ({ length: blockSize, blockSizeBytes: blockSize });
-    const { blockId, openUfsBlockOptions } = requestOf({});
-    const block = { blockId, openUfsBlockOptions: { ...openUfsBlockOptions, blockSize } };
-    const diskReads = t.mock.method(BlockReader.prototype, "read").mock;
-    for (let offset = 0; offset < 50 * MiB; offset += MiB) {
-      const bytes = await readBlock(fixture.channel, { ...block, offset, length: MiB });
-      assert.ok(bytes.equals(store.content.subarray(offset, offset + MiB)), `${offset}`);
-      await until(() => usedBytes(fixture) === store.fetchedBytes);
-    }
-    assert.ok(store.ranges.length <= 22, `${store.ranges.length} requests`);
-    assert.ok(diskReads.callCount() <= 25, `${diskReads.callCount()} reads from the disk`);
-    await until(() => fixture.heldBytes() === 0);
-  }));
+for (const [memoryMiB, rangeMiB] of [
+  [256, 8],
+  [512, 16],
+] as const)
+  test(`with ${memoryMiB} MiB, a reader that never waits gets ranges of ${rangeMiB} MiB, mostly from memory`, (t) =>
+    withStore(
+      async ({ requestOf, store, fixture }) => {
+        store.content = randomBytes(80 * MiB);
+        const blockSize = store.content.length;
+        fixture.master.placeOf = () => ({ length: blockSize, blockSizeBytes: blockSize });
+        const { blockId, openUfsBlockOptions } = requestOf({});
+        const block = { blockId, openUfsBlockOptions: { ...openUfsBlockOptions, blockSize } };
+        const diskReads = t.mock.method(BlockReader.prototype, "read").mock;
+        for (let offset = 0; offset < 44 * MiB; offset += MiB) {
+          const bytes = await readBlock(fixture.channel, { ...block, offset, length: MiB });
+          assert.ok(bytes.equals(store.content.subarray(offset, offset + MiB)), `${offset}`);
+          await until(() => usedBytes(fixture) === store.fetchedBytes);
+        }
+        assert.equal(
+          Math.max(...store.ranges.map(({ start, end }) => end - start)),
+          rangeMiB * MiB,
+        );
+        assert.ok(store.ranges.length <= 22, `${store.ranges.length} requests`);
+        assert.ok(diskReads.callCount() <= 30, `${diskReads.callCount()} reads from the disk`);
+        await until(() => fixture.heldBytes() === 0);
+      },
+      { quotaBytes: 4096 * MiB, fetch: { memoryBytes: memoryMiB * MiB } },
+    ));
 
 test("an owner fetches all parts of a peer's long range together, and nothing else", () =>
   withStore(

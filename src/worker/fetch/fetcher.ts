@@ -25,6 +25,8 @@ import { ReadAhead, type Run, windowAfter } from "./read_ahead.ts";
 const MiB = 1024 * 1024;
 /** Long enough to hide the time to the first byte. */
 const RANGE_BYTES_MAX = 8 * MiB;
+/** For long runs, if the budget has a window of as many such ranges. */
+const LONG_RANGE_BYTES = 16 * MiB;
 /** A window is cut into so many ranges, as far as their sizes allow. */
 const RANGES_PER_WINDOW = 16;
 /** On a fast link to peers, shorter ranges than it carries in this time only cost CPU. */
@@ -62,6 +64,8 @@ type Plan = {
   readonly untilBytes: number;
   readonly limitBytes: number;
   readonly rangeBytes: number;
+  /** A length that a range from the store may have beyond the usual limit. */
+  readonly longBytes?: number;
 };
 
 const pageStart = (positionBytes: number) => positionBytes - (positionBytes % PAGE_BYTES);
@@ -285,12 +289,12 @@ export class Fetcher {
   }
 
   /** The range to request for a position: its page, and further ones that nobody has or fetches. */
-  #gapAt(block: ColdBlock, positionBytes: number, wantedBytes: number): Span {
+  #gapAt(block: ColdBlock, positionBytes: number, wantedBytes: number, longBytes = 0): Span {
     const startBytes = pageStart(positionBytes);
     let endBytes = Math.min(
       pageEnd(wantedBytes),
       block.lengthBytes,
-      startBytes + Math.max(this.#rangeBytesMax, this.#relayedRangeBytesOf(block)),
+      startBytes + Math.max(this.#rangeBytesMax, longBytes, this.#relayedRangeBytesOf(block)),
     );
     for (const other of this.#extents.of(block))
       if (other.startBytes > startBytes) endBytes = Math.min(endBytes, other.startBytes);
@@ -315,7 +319,7 @@ export class Fetcher {
     const cacheBytes = block.isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
     const totalBytes = Math.min(limits.memoryBytes / 2, cacheBytes);
     run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
-    const longBytes = this.#longRangeBytesOf(run, block, wantedBytes);
+    const longBytes = this.#longRangeBytesOf(run, block, wantedBytes, totalBytes);
     const windowBytes = this.#readAhead.shareOf(
       fileId,
       Math.max(wantedBytes, longBytes),
@@ -326,6 +330,7 @@ export class Fetcher {
     const promptBytesMax = block.relay === undefined ? windowBytes : wantedBytes;
     const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), promptBytesMax);
     const plan = {
+      longBytes,
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
       rangeBytes: Math.max(
@@ -342,9 +347,11 @@ export class Fetcher {
    * Short ranges from the store only cost requests when a reader has long kept behind its window,
    * or when other readers use the connections. A range is at most half of its window or run.
    */
-  #longRangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number): number {
+  #longRangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number, totalBytes: number): number {
     if (block.relay !== undefined) return 0;
     const lengthBytes = run.windowBytes > 0 ? run.nextBytes - run.startBytes : 0;
+    if (lengthBytes >= 2 * LONG_RANGE_BYTES && totalBytes >= RANGES_PER_WINDOW * LONG_RANGE_BYTES)
+      return LONG_RANGE_BYTES;
     const othersBytes = this.#extents.runningBytesOf(block) - (run.plannedBytes - run.nextBytes);
     const allBytes = Math.max(wantedBytes, windowAfter(lengthBytes)) + Math.max(0, othersBytes);
     const halfBytes = powerOfTwoUpTo(Math.max(wantedBytes, lengthBytes) / 2);
@@ -352,7 +359,8 @@ export class Fetcher {
   }
 
   /** @returns whether the plan goes on in the next block */
-  #prefetch(run: Run, block: ColdBlock, { untilBytes, limitBytes, rangeBytes }: Plan): boolean {
+  #prefetch(run: Run, block: ColdBlock, plan: Plan): boolean {
+    const { untilBytes, limitBytes, rangeBytes, longBytes } = plan;
     const { offsetBytes, lengthBytes } = block;
     if (run.windowBytes >= RANGE_BYTES_MAX) noteSequential(block);
     while (run.plannedBytes < untilBytes) {
@@ -362,7 +370,12 @@ export class Fetcher {
         this.#extentAt(block, at)?.endBytes ??
         this.cachedEnd(block, { startBytes: at, endBytes: lengthBytes });
       if (end === at) {
-        const gap = this.#gapAt(block, at, Math.min(at + rangeBytes, limitBytes - offsetBytes));
+        const gap = this.#gapAt(
+          block,
+          at,
+          Math.min(at + rangeBytes, limitBytes - offsetBytes),
+          longBytes,
+        );
         if (!this.#extents.admits(block, gap.endBytes - gap.startBytes, "readAhead")) return false;
         end = this.#extents.start(block, gap, "readAhead").endBytes;
         run.fetchedBytes = offsetBytes + end;

@@ -40,9 +40,9 @@ export class StoreLoad {
     return Math.max(HEDGE_MIN_MS, SLOW_FACTOR * this.#msPerCost * costOf(lengthBytes));
   }
 
-  /** Pays for a hedge. False when there have been too many. */
+  /** Pays for a hedge. A long one leaves a debt. False when there have been too many. */
   takeHedge(lengthBytes: number): boolean {
-    if (lengthBytes > this.#hedgeCreditBytes) return false;
+    if (Math.min(lengthBytes, HEDGE_BURST_BYTES) > this.#hedgeCreditBytes) return false;
     this.#hedgeCreditBytes -= lengthBytes;
     return true;
   }
