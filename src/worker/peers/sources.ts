@@ -30,8 +30,10 @@ import { type Peers, peerKey } from "./peers.ts";
  */
 const CHUNKS_PER_RANGE = 16;
 const CHUNK_MS = 15;
+/** The first hop delays it only once. */
+const FIRST_HOP_MS = 30;
 /** A long chunk must take no more than this, while all ranges share the link. */
-const LONG_CHUNK_MS = 100;
+const LONG_CHUNK_MS = 250;
 /** The link's rate is averaged over about this time. */
 const RATE_MS = 250;
 const HOLDERS_MAX = 2;
@@ -126,7 +128,7 @@ export class Sources implements BlockReads {
     const { peers, ejections } = this.#deps;
     const { peer, routing, position } = hop;
     const openUfsBlockOptions = routing === Routing.HOLDER ? undefined : ufsOptionsOf(block);
-    const chunkSize = this.#chunkBytesOf(block, span.endBytes - span.startBytes);
+    const chunkSize = this.#chunkBytesOf(block, hop, span.endBytes - span.startBytes);
     const request = { chunkSize, openUfsBlockOptions, routing, position, suspectsDamage };
     const isLeft = () => {
       ejections.noteWait(peerKey(peer));
@@ -151,11 +153,13 @@ export class Sources implements BlockReads {
     yield piece.slice();
   }
 
-  #chunkBytesOf(block: ColdBlock, lengthBytes: number): number {
+  #chunkBytesOf(block: ColdBlock, { routing }: Hop, lengthBytes: number): number {
     const shareBytes = lengthBytes / (block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE);
     const wantedBytes = Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS));
     const isFast = this.peerBytesIn(block, LONG_CHUNK_MS / this.#rangeCount) >= LONG_CHUNK_BYTES;
     const bytesMax = isFast ? dataPlane().pool.streamChunkBytes : CHUNK_BYTES;
+    if (routing !== Routing.CHILD && this.peerBytesIn(block, FIRST_HOP_MS) >= LONG_CHUNK_BYTES)
+      return bytesMax;
     return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), bytesMax);
   }
 
