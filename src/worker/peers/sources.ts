@@ -22,6 +22,7 @@ import { readInOrder } from "../fetch/ordered_read.ts";
 import type { Attempt } from "../fetch/range_scheduler.ts";
 import type { StalledReads } from "../health/stalled_reads.ts";
 import type { StoreFiles } from "../streams/store_files.ts";
+import { LinkRate } from "./link_rate.ts";
 import { type Peers, peerKey } from "./peers.ts";
 
 /**
@@ -34,8 +35,6 @@ const CHUNK_MS = 15;
 const FIRST_HOP_MS = 30;
 /** A long chunk must take no more than this, while all ranges share the link. */
 const LONG_CHUNK_MS = 250;
-/** The link's rate is averaged over about this time. */
-const RATE_MS = 250;
 const HOLDERS_MAX = 2;
 const LOOKUPS_MAX = 1024;
 /** The ranges of a block share a lookup of its holders for this long. */
@@ -60,8 +59,7 @@ type Deps = Pick<World, "clock" | "timers"> & {
 export class Sources implements BlockReads {
   readonly #deps: Deps;
   readonly #lookups = new BoundedMap<BlockId, Lookup>(LOOKUPS_MAX);
-  /** Bytes from peers, which count the less the longer ago they came. */
-  #recent = { bytes: 0, atMs: 0 };
+  readonly #rate = new LinkRate();
   /** Ranges that are being read. */
   #rangeCount = 0;
 
@@ -88,7 +86,7 @@ export class Sources implements BlockReads {
 
   peerBytesIn(block: ColdBlock, durationMs: number): number {
     // A power of two: readers ask for whole chunks, and would otherwise need a copy of two.
-    const bytes = (this.#recentBytes() * durationMs) / RATE_MS;
+    const bytes = this.#rate.bytesPerMs(this.#deps.clock.monotonicMs()) * durationMs;
     return hasPeers(block) ? 2 ** Math.floor(Math.log2(bytes)) : 0;
   }
 
@@ -135,7 +133,7 @@ export class Sources implements BlockReads {
       return this.#avoids(block, hop);
     };
     for await (const piece of peers.read(peer, block.id, span, { request, signal, isLeft })) {
-      this.#recentBytes(piece.length);
+      this.#rate.note(piece.length, this.#deps.clock.monotonicMs());
       yield piece;
     }
     markServed(hop);
@@ -161,13 +159,6 @@ export class Sources implements BlockReads {
     if (routing !== Routing.CHILD && this.peerBytesIn(block, FIRST_HOP_MS) >= LONG_CHUNK_BYTES)
       return bytesMax;
     return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), bytesMax);
-  }
-
-  #recentBytes(addedBytes = 0): number {
-    const atMs = this.#deps.clock.monotonicMs();
-    const bytes = this.#recent.bytes * Math.exp((this.#recent.atMs - atMs) / RATE_MS) + addedBytes;
-    this.#recent = { bytes, atMs };
-    return bytes;
   }
 
   #avoids({ isPeerOnly }: ColdBlock, { peer, routing }: Hop): boolean {

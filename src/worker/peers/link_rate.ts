@@ -1,0 +1,35 @@
+/**
+ * Estimates the rate at which bytes can come from peers, for the lengths of ranges and chunks. Pure.
+ *
+ * On a slow link that is the recent rate. On a fast one, the CPU limits the rate, and the more so
+ * the shorter the chunks are. So a fast link is remembered by its peak, also across pauses.
+ * @module
+ */
+
+/** The rate is averaged over about this time. */
+const RATE_MS = 250;
+/** A peak is forgotten in about this time. */
+const PEAK_MS = 30_000;
+/** More than 1 Gbit/s. */
+const FAST_BYTES_PER_MS = 140_000;
+
+export class LinkRate {
+  #recentBytesPerMs = 0;
+  #peakBytesPerMs = 0;
+  #atMs = 0;
+
+  note(bytes: number, nowMs: number): void {
+    const passedMs = nowMs - this.#atMs;
+    this.#recentBytesPerMs =
+      this.#recentBytesPerMs * Math.exp(-passedMs / RATE_MS) + bytes / RATE_MS;
+    const formerPeak = this.#peakBytesPerMs * Math.exp(-passedMs / PEAK_MS);
+    this.#peakBytesPerMs = Math.max(formerPeak, this.#recentBytesPerMs);
+    this.#atMs = nowMs;
+  }
+
+  bytesPerMs(nowMs: number): number {
+    this.note(0, nowMs);
+    const isFast = this.#peakBytesPerMs >= FAST_BYTES_PER_MS;
+    return isFast ? this.#peakBytesPerMs : this.#recentBytesPerMs;
+  }
+}
