@@ -1,6 +1,6 @@
 /**
  * Ranges that were read ahead and cached. They stay in memory for a moment, so that a fast reader
- * needs no read from the disk. The cache has their bytes, so any of them may be dropped at any time.
+ * needs no read from the disk. The cache has their bytes, so they may be dropped at any time.
  * @module
  */
 import type { Timer, World } from "../../base/world/ports.ts";

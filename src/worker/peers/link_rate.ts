@@ -1,5 +1,5 @@
 /**
- * Estimates the rate at which bytes can come from peers, for the lengths of ranges and chunks. Pure.
+ * Estimates the rate of the link to peers, for the lengths of ranges and chunks. Pure.
  *
  * On a slow link that is the recent rate. On a fast one, the CPU limits the rate, and the more so
  * the shorter the chunks are. So a fast link is remembered by its peak, also across pauses.

@@ -103,7 +103,7 @@ export class DeviceReads {
   }
 }
 
-/** Answers each `start` with one `stopped`. After a read has failed, the main thread's fails, too. */
+/** Answers each `start` with one `stopped`. If a read fails, so will the main thread's. */
 export const DEVICE_READS: Service<number, Commands, Events> = {
   name: "deviceReads",
   start(main, descriptor) {
