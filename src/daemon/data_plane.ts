@@ -56,7 +56,9 @@ export function fetchMemoryOf(configuration: Configuration, host = thisHost()): 
   if (configuration.isSet(WorkerKeys.fetchMemory)) return bytes;
   const { bytesPerThread, bytesMax, hostShare } = FETCHES;
   const wantedBytes = bytesPerThread * threadCountOf("worker", configuration, host);
-  return Math.max(bytes, Math.floor(Math.min(wantedBytes, bytesMax, hostShare * host.memoryBytes)));
+  const poolBytes = configuration.get(CommonKeys.bufferMemory) ?? Infinity;
+  const limitBytes = Math.min(bytesMax, hostShare * host.memoryBytes, poolBytes / 2);
+  return Math.max(bytes, Math.floor(Math.min(wantedBytes, limitBytes)));
 }
 
 export async function startDataPlane(kind: string, context: DaemonContext): Promise<void> {

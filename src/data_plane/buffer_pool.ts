@@ -16,7 +16,7 @@ import { lengthOfAll, Payload } from "./payload.ts";
 /** Shorter buffers come from Node's own pool, which costs less. */
 const POOLED_BYTES_MIN = UNIT_BYTES / 4;
 /** A small pool has no long chunks. */
-const LONG_CHUNKS_RESERVE_BYTES = 32 * LONG_CHUNK_BYTES;
+const LONG_CHUNKS_RESERVE_BYTES = 16 * LONG_CHUNK_BYTES;
 
 /** A reference on its way to another thread: a place in the arena, or a copy of the bytes. */
 export type PayloadTicket = readonly [

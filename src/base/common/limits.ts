@@ -28,7 +28,7 @@ export const CHUNK_BYTES_MAX = 2 * MiB;
 /** The usual chunk on the wire, and the unit of disk I/O. */
 export const CHUNK_BYTES = 1 * MiB;
 /** The chunk of a long, fast read between Rockpool's own processes. */
-export const LONG_CHUNK_BYTES = 4 * MiB;
+export const LONG_CHUNK_BYTES = 8 * MiB;
 /** How far a block reader may be ahead of what its client has acknowledged. */
 export const READ_WINDOW_BYTES = 4 * MiB;
 

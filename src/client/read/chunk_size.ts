@@ -11,7 +11,7 @@ import { LONG_CHUNK_BYTES } from "../../base/common/limits.ts";
 /** A long chunk must take no more than this. */
 const CHUNK_MS = 250;
 /** Shorter reads may have come from the buffers of sockets, and do not show the rate. */
-const SAMPLE_BYTES_MIN = 4 * LONG_CHUNK_BYTES;
+const SAMPLE_BYTES_MIN = 2 * LONG_CHUNK_BYTES;
 
 export class ChunkSize {
   #isLong = false;

@@ -27,6 +27,7 @@ import {
   type RangeRequest,
   RangeScheduler,
 } from "./range_scheduler.ts";
+import type { StoreLoad } from "./store_load.ts";
 import { UnreadRanges } from "./unread_ranges.ts";
 
 const IDLE_TTL_MS = 30_000;
@@ -112,9 +113,9 @@ export class Extents {
     return this.#scheduler.admits(costOf(block, lengthBytes, purpose === "demand"));
   }
 
-  /** The bytes of all ranges that are on their way from a block's kind of source. */
-  runningBytesOf(block: ColdBlock): number {
-    return this.#scheduler.runningBytesOf(costOf(block, 0, false));
+  /** That of all ranges from a block's kind of source. */
+  loadOf(block: ColdBlock): Readonly<StoreLoad> {
+    return this.#scheduler.loadOf(costOf(block, 0, false));
   }
 
   start(block: ColdBlock, span: Span, purpose: Purpose): Extent {

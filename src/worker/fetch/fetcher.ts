@@ -20,18 +20,20 @@ import type { Fetched } from "./extents.ts";
 import { type Extent, Extents, type LoadPurpose, type Purpose } from "./extents.ts";
 import type { Span } from "./ordered_read.ts";
 import type { FetchLimits } from "./range_scheduler.ts";
-import { ReadAhead, type Run, windowAfter } from "./read_ahead.ts";
+import { powerOfTwoUpTo, ReadAhead, type Run, windowAfter } from "./read_ahead.ts";
 
 const MiB = 1024 * 1024;
 /** Long enough to hide the time to the first byte. */
 const RANGE_BYTES_MAX = 8 * MiB;
 /** For long runs, if the budget has a window of as many such ranges. */
 const LONG_RANGE_BYTES = 16 * MiB;
+/** From a slower store, a window of long ranges would keep its readers waiting for too long. */
+const LONG_RANGE_MS = 2000;
 /** A window is cut into so many ranges, as far as their sizes allow. */
 const RANGES_PER_WINDOW = 16;
 /** On a fast link to peers, shorter ranges than it carries in this time only cost CPU. */
-const PEER_RANGE_MS = 60;
-const PEER_RANGE_BYTES_MAX = 16 * MiB;
+const PEER_RANGE_MS = 120;
+const PEER_RANGE_BYTES_MAX = 32 * MiB;
 const RANGES_PER_LOAD = 8;
 /** Read-ahead must fit into the part of the cache that is on probation, or it evicts itself. */
 const CACHE_SHARE = 0.1;
@@ -104,9 +106,8 @@ export class Fetcher {
     const planned = this.#extentAt(block, startBytes);
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
-    // The rest of a long chunk is read ahead, on other connections.
-    const first = { startBytes, endBytes: Math.min(demand.endBytes, startBytes + CHUNK_BYTES) };
-    const extent = planned ?? this.#extents.start(block, this.#rangeFor(block, first), "demand");
+    const extent =
+      planned ?? this.#extents.start(block, this.#firstRangeFor(block, demand), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
@@ -269,6 +270,16 @@ export class Fetcher {
       .find(({ startBytes, endBytes }) => startBytes <= at && at < endBytes);
   }
 
+  /**
+   * Bytes from the store are served when their range is complete, so the rest of a long chunk is
+   * read ahead on other connections. Those from a peer are served as they arrive.
+   */
+  #firstRangeFor(block: ColdBlock, { startBytes, endBytes, promisedBytes }: Demand): Span {
+    const chunkEnd = Math.min(endBytes, startBytes + CHUNK_BYTES);
+    const relayedEnd = Math.min(promisedBytes, startBytes + this.#relayedRangeBytesOf(block));
+    return this.#rangeFor(block, { startBytes, endBytes: Math.max(chunkEnd, relayedEnd) });
+  }
+
   /** A small file is fetched whole, whichever part of it is read. */
   #rangeFor(block: ColdBlock, { startBytes, endBytes }: Span): Span {
     const { lengthBytes, offsetBytes, isCached } = block;
@@ -319,13 +330,14 @@ export class Fetcher {
     const cacheBytes = block.isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
     const totalBytes = Math.min(limits.memoryBytes / 2, cacheBytes);
     run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
-    const longBytes = this.#longRangeBytesOf(run, block, wantedBytes, totalBytes);
+    const longBytesMax = this.#longRangeBytesOf(run, block, wantedBytes, totalBytes);
     const windowBytes = this.#readAhead.shareOf(
       fileId,
-      Math.max(wantedBytes, longBytes),
+      Math.max(wantedBytes, longBytesMax),
       totalBytes,
       clock.monotonicMs(),
     );
+    const longBytes = Math.min(longBytesMax, powerOfTwoUpTo(windowBytes));
     // Relayed ranges may exceed the window, since unread extra replicas do not evict each other.
     const promptBytesMax = block.relay === undefined ? windowBytes : wantedBytes;
     const promptBytes = Math.min(sources.peerBytesIn(block, PEER_RANGE_MS), promptBytesMax);
@@ -333,11 +345,7 @@ export class Fetcher {
       longBytes,
       untilBytes: run.nextBytes + windowBytes,
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
-      rangeBytes: Math.max(
-        rangeBytesOf(Math.min(wantedBytes, totalBytes)),
-        Math.min(longBytes, powerOfTwoUpTo(windowBytes)),
-        promptBytes,
-      ),
+      rangeBytes: Math.max(rangeBytesOf(Math.min(wantedBytes, totalBytes)), longBytes, promptBytes),
     };
     let next: ColdBlock | null = block;
     while (next !== null && this.#prefetch(run, next, plan)) next = nextOf(next);
@@ -350,9 +358,13 @@ export class Fetcher {
   #longRangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number, totalBytes: number): number {
     if (block.relay !== undefined) return 0;
     const lengthBytes = run.windowBytes > 0 ? run.nextBytes - run.startBytes : 0;
-    if (lengthBytes >= 2 * LONG_RANGE_BYTES && totalBytes >= RANGES_PER_WINDOW * LONG_RANGE_BYTES)
-      return LONG_RANGE_BYTES;
-    const othersBytes = this.#extents.runningBytesOf(block) - (run.plannedBytes - run.nextBytes);
+    const isLong =
+      lengthBytes >= 2 * LONG_RANGE_BYTES &&
+      totalBytes >= RANGES_PER_WINDOW * LONG_RANGE_BYTES &&
+      this.#extents.loadOf(block).expectedMs(LONG_RANGE_BYTES) <= LONG_RANGE_MS;
+    if (isLong) return LONG_RANGE_BYTES;
+    const othersBytes =
+      this.#extents.loadOf(block).runningBytes - (run.plannedBytes - run.nextBytes);
     const allBytes = Math.max(wantedBytes, windowAfter(lengthBytes)) + Math.max(0, othersBytes);
     const halfBytes = powerOfTwoUpTo(Math.max(wantedBytes, lengthBytes) / 2);
     return Math.min(rangeBytesOf(allBytes), halfBytes, this.#rangeBytesMax);
@@ -415,8 +427,4 @@ function noteSequential({ relay }: ColdBlock): void {
 function rangeBytesOf(windowBytes: number): number {
   const shareBytes = 2 ** Math.ceil(Math.log2(windowBytes / RANGES_PER_WINDOW));
   return Math.max(Math.min(windowBytes, MiB), shareBytes, PAGE_BYTES);
-}
-
-function powerOfTwoUpTo(bytes: number): number {
-  return 2 ** Math.floor(Math.log2(bytes));
 }

@@ -95,7 +95,7 @@ export class RangeScheduler {
   /** Whether a range would start at once. May reclaim memory for it. */
   admits(cost: RangeCost): boolean {
     const { lengthBytes, isDemand } = cost;
-    const { runningCount, runningBytes, limit } = this.#loadOf(cost);
+    const { runningCount, runningBytes, limit } = this.loadOf(cost);
     if (runningCount >= (isDemand ? limit : limit / 2)) return false;
     if (!isDemand && runningCount > 0 && !dataPlane().pool.hasSpare(lengthBytes)) return false;
     const reserveBytes =
@@ -107,11 +107,6 @@ export class RangeScheduler {
     while (this.#freeBytes < Math.max(reserveBytes, forPeersBytes) + chargeOf(lengthBytes))
       if (!this.#reclaim(isDemand ? 0 : ABANDONED_MS)) return false;
     return true;
-  }
-
-  /** The bytes of the running ranges that share a limit with this one. */
-  runningBytesOf(cost: RangeCost): number {
-    return this.#loadOf(cost).runningBytes;
   }
 
   fetch(request: RangeRequest): Promise<FetchedRange> {
@@ -141,7 +136,8 @@ export class RangeScheduler {
     for (const job of this.#jobs) this.#end(job).reject(stopped());
   }
 
-  #loadOf({ mountId, isRelayed }: RangeCost): StoreLoad {
+  /** That of the ranges that share a limit with this one. */
+  loadOf({ mountId, isRelayed }: RangeCost): StoreLoad {
     const loads = isRelayed === true ? this.#relayedLoads : this.#loads;
     const load = loads.get(mountId) ?? new StoreLoad(this.#concurrency);
     loads.set(mountId, load);
@@ -150,7 +146,7 @@ export class RangeScheduler {
 
   #hedgeLater(job: Job): Timer {
     const { lengthBytes } = job.request;
-    const load = this.#loadOf(job.request);
+    const load = this.loadOf(job.request);
     return this.#world.timers.after(load.hedgeAfterMs(lengthBytes), () => {
       if (load.takeHedge(lengthBytes)) this.#queued.add(job);
       else job.hedge = this.#hedgeLater(job);
@@ -164,7 +160,7 @@ export class RangeScheduler {
     const aborter = new AbortController();
     const { signal } = aborter;
     const { clock } = this.#world;
-    const load = this.#loadOf(request);
+    const load = this.loadOf(request);
     const chargeBytes = chargeOf(request.lengthBytes);
     invariant(chargeBytes <= this.#freeBytes, "fetched ranges stay within their budget");
     this.#freeBytes -= chargeBytes;

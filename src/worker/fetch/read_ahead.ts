@@ -39,6 +39,11 @@ export function windowAfter(lengthBytes: number): number {
   return lengthBytes < SHORT_RUN_BYTES ? lengthBytes : GROWTH * lengthBytes;
 }
 
+/** For ranges and chunks. Readers ask for whole chunks, and would otherwise need a copy of two. */
+export function powerOfTwoUpTo(bytes: number): number {
+  return 2 ** Math.floor(Math.log2(bytes));
+}
+
 export class ReadAhead {
   readonly #runs = new BoundedMap<InodeId, Run[]>(FILES_MAX);
   /** Files with large windows by their last read, the oldest first. */

@@ -36,8 +36,12 @@ export class StoreLoad {
     return Math.floor(this.#limit);
   }
 
+  expectedMs(lengthBytes: number): number {
+    return this.#msPerCost * costOf(lengthBytes);
+  }
+
   hedgeAfterMs(lengthBytes: number): number {
-    return Math.max(HEDGE_MIN_MS, SLOW_FACTOR * this.#msPerCost * costOf(lengthBytes));
+    return Math.max(HEDGE_MIN_MS, SLOW_FACTOR * this.expectedMs(lengthBytes));
   }
 
   /** Pays for a hedge. A long one leaves a debt. False when there have been too many. */

@@ -8,7 +8,8 @@
  * worker at other masters has the last word.
  * @module
  */
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { replaceFile } from "../../base/world/replace_file.ts";
 
 export const MASTERS_FILE = "worker.masters.json";
@@ -42,6 +43,7 @@ export class RememberedMasters {
     const text = this.#textOf(remembered);
     if (text === this.#written) return;
     try {
+      mkdirSync(dirname(this.#path), { recursive: true });
       replaceFile(this.#path, text, 0o644);
       this.#written = text;
     } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * Estimates the rate of the link to peers, for the lengths of ranges and chunks. Pure.
+ * Estimates the rate of the link to peers. Pure.
  *
  * On a slow link that is the recent rate. On a fast one, the CPU limits the rate, and the more so
  * the shorter the chunks are. So a fast link is remembered by its peak, also across pauses.
@@ -27,6 +27,18 @@ export class LinkRate {
     this.#atMs = nowMs;
   }
 
+  /** Forgets the peak, since a chunk took too long. */
+  noteStall(): void {
+    this.#peakBytesPerMs = 0;
+  }
+
+  /** What peers deliver now. */
+  recentBytesPerMs(nowMs: number): number {
+    this.note(0, nowMs);
+    return this.#recentBytesPerMs;
+  }
+
+  /** What the link can carry. */
   bytesPerMs(nowMs: number): number {
     this.note(0, nowMs);
     const isFast = this.#peakBytesPerMs >= FAST_BYTES_PER_MS;

@@ -20,6 +20,7 @@ import { type BlockReads, type ColdBlock, type Relay, ufsOptionsOf } from "../fe
 import type { Pieces, Source, Span } from "../fetch/ordered_read.ts";
 import { readInOrder } from "../fetch/ordered_read.ts";
 import type { Attempt } from "../fetch/range_scheduler.ts";
+import { powerOfTwoUpTo } from "../fetch/read_ahead.ts";
 import type { StalledReads } from "../health/stalled_reads.ts";
 import type { StoreFiles } from "../streams/store_files.ts";
 import { LinkRate } from "./link_rate.ts";
@@ -85,9 +86,8 @@ export class Sources implements BlockReads {
   }
 
   peerBytesIn(block: ColdBlock, durationMs: number): number {
-    // A power of two: readers ask for whole chunks, and would otherwise need a copy of two.
-    const bytes = this.#rate.bytesPerMs(this.#deps.clock.monotonicMs()) * durationMs;
-    return hasPeers(block) ? 2 ** Math.floor(Math.log2(bytes)) : 0;
+    const bytesPerMs = this.#rate.recentBytesPerMs(this.#deps.clock.monotonicMs());
+    return hasPeers(block) ? powerOfTwoUpTo(bytesPerMs * durationMs) : 0;
   }
 
   async requireStored(block: ColdBlock): Promise<void> {
@@ -123,7 +123,7 @@ export class Sources implements BlockReads {
     span: Span,
     { signal, suspectsDamage }: { readonly signal: AbortSignal; readonly suspectsDamage: boolean },
   ): Pieces {
-    const { peers, ejections } = this.#deps;
+    const { peers, ejections, clock } = this.#deps;
     const { peer, routing, position } = hop;
     const openUfsBlockOptions = routing === Routing.HOLDER ? undefined : ufsOptionsOf(block);
     const chunkSize = this.#chunkBytesOf(block, hop, span.endBytes - span.startBytes);
@@ -132,8 +132,12 @@ export class Sources implements BlockReads {
       ejections.noteWait(peerKey(peer));
       return this.#avoids(block, hop);
     };
+    let lastMs = clock.monotonicMs();
     for await (const piece of peers.read(peer, block.id, span, { request, signal, isLeft })) {
-      this.#rate.note(piece.length, this.#deps.clock.monotonicMs());
+      const nowMs = clock.monotonicMs();
+      if (nowMs - lastMs > LONG_CHUNK_MS) this.#rate.noteStall();
+      this.#rate.note(piece.length, nowMs);
+      lastMs = nowMs;
       yield piece;
     }
     markServed(hop);
@@ -153,11 +157,11 @@ export class Sources implements BlockReads {
 
   #chunkBytesOf(block: ColdBlock, { routing }: Hop, lengthBytes: number): number {
     const shareBytes = lengthBytes / (block.relay?.hasTree === false ? 1 : CHUNKS_PER_RANGE);
-    const wantedBytes = Math.max(shareBytes, this.peerBytesIn(block, CHUNK_MS));
-    const isFast = this.peerBytesIn(block, LONG_CHUNK_MS / this.#rangeCount) >= LONG_CHUNK_BYTES;
+    const bytesPerMs = this.#rate.bytesPerMs(this.#deps.clock.monotonicMs());
+    const wantedBytes = Math.max(shareBytes, powerOfTwoUpTo(bytesPerMs * CHUNK_MS));
+    const isFast = (bytesPerMs * LONG_CHUNK_MS) / this.#rangeCount >= LONG_CHUNK_BYTES;
     const bytesMax = isFast ? dataPlane().pool.streamChunkBytes : CHUNK_BYTES;
-    if (routing !== Routing.CHILD && this.peerBytesIn(block, FIRST_HOP_MS) >= LONG_CHUNK_BYTES)
-      return bytesMax;
+    if (routing !== Routing.CHILD && bytesPerMs * FIRST_HOP_MS >= LONG_CHUNK_BYTES) return bytesMax;
     return Math.min(PAGE_BYTES * pageCountOf(wantedBytes), bytesMax);
   }
 

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
@@ -16,7 +16,7 @@ import type { Batch, BlockRange, ReadDeps } from "./read_types.ts";
 /** Clients may ask for chunks of one byte, so bounding a batch's bytes is not enough. */
 const BATCH_MESSAGES_MAX = 64;
 /** More than a stream sends ahead of a reader that has stopped. */
-const SEQUENTIAL_BYTES = 2 * LONG_CHUNK_BYTES;
+const SEQUENTIAL_BYTES = 8 * CHUNK_BYTES;
 
 /**
  * Streams ask for the rest of a block however little they will read: Alluxio's always, a mount's
