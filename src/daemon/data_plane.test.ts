@@ -14,16 +14,21 @@ test("small hosts and containers get no data threads", () => {
 });
 
 test("a worker's fetch memory follows its host, unless it is set", () => {
-  const mibOf = (cores: number, gib: number, ...values: string[]) => {
-    const name = "rockpool.worker.fetch.memory";
-    const assignments = values.map((value) => ({ name, value, origin: "site" }));
+  const mibOf = (cores: number, gib: number, set: Record<string, string> = {}) => {
+    const assignments = Object.entries(set).map(([name, value]) => ({
+      name,
+      value,
+      origin: "site",
+    }));
     const configuration = createConfiguration([{ source: "SITE_PROPERTY", assignments }]);
     return fetchMemoryOf(configuration, { cores, memoryBytes: gib * 2 ** 30 }) / 2 ** 20;
   };
   assert.deepEqual(
-    [mibOf(2, 64), mibOf(8, 64), mibOf(192, 64), mibOf(192, 2), mibOf(192, 64, "256MB")],
-    [256, 512, 1024, 256, 256],
+    [mibOf(2, 64), mibOf(8, 64), mibOf(192, 64), mibOf(192, 2)],
+    [256, 512, 1024, 256],
   );
+  assert.equal(mibOf(192, 64, { "rockpool.worker.fetch.memory": "256MB" }), 256);
+  assert.equal(mibOf(192, 64, { "rockpool.data.memory": "768MB" }), 384);
 });
 
 test("the lowest CPU quota of a process's control groups counts", () => {

@@ -13,7 +13,7 @@ type Master = { self: string; members: string; clusterId?: string };
 function world(t: TestContext, masters: Record<string, Master>) {
   const folder = mkdtempSync(join(tmpdir(), "rockpool-membership-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, "masters.json");
+  const file = join(folder, "logs", "masters.json");
   const answer = async (host: string) => {
     const master = masters[host];
     if (master === undefined) throw new RockpoolError("UNAVAILABLE", "down");

@@ -14,3 +14,12 @@ test("a slow link is forgotten in a pause, and a fast one only after minutes", (
   assert.ok(estimateAfter(1000, 2000) > 900);
   assert.equal(estimateAfter(1000, 120_000), 0);
 });
+
+test("a pause lowers only the recent rate of a fast link, and a stall ends its peak", () => {
+  const rate = new LinkRate();
+  for (let nowMs = 1; nowMs <= 2000; nowMs++) rate.note(1_000_000, nowMs);
+  assert.ok(rate.recentBytesPerMs(4000) < 1000);
+  assert.ok(rate.bytesPerMs(4000) > 900_000);
+  rate.noteStall();
+  assert.equal(rate.bytesPerMs(4000), rate.recentBytesPerMs(4000));
+});
