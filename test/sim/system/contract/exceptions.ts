@@ -4,7 +4,9 @@
  * @module
  */
 import { ABSENT, type Content, cellsOf, UNREADABLE } from "./content.ts";
+import { concerns } from "./excuses.ts";
 import {
+  ATTRIBUTES_MS,
   aliasesOf,
   type Call,
   changesOf,
@@ -89,6 +91,21 @@ function remainsOf(call: Call<"rename">, { calls, synced }: History): Call<"exte
   });
 }
 
+/** Whether a kernel has taken both names for one file, although another host has changed one. */
+function metCachedLinks({ calls, before }: History, call: Call): boolean {
+  if (call.kind !== "rename" || !call.actor.startsWith("mount") || call.error !== "EEXIST")
+    return false;
+  const links = calls.filter(({ kind }) => kind === "link");
+  const whileCached = { ...call, startMs: call.startMs - ATTRIBUTES_MS };
+  const changesName = (other: Call) =>
+    /delete|rename|write/.test(other.kind) &&
+    [call.path, call.to].some((path) => concerns(other, path));
+  return (
+    aliasesOf({ calls: links, before }, call.path).includes(call.to) &&
+    calls.filter(rivals(whileCached)).some((one) => one.actor !== call.actor && changesName(one))
+  );
+}
+
 const EXCEPTIONS: Readonly<Record<string, Exception>> = {
   /** A request that arrives after its sender has given up acts as an external writer. */
   lateRequest: {
@@ -121,6 +138,14 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
         const cellCount = cellsOf(call.seen?.[0] ?? "").length;
         return patches.some(rivals(call)) ? { ...call, cellCount } : call;
       }),
+    }),
+  },
+
+  /** A kernel sends no rename between two hard links whose names it has cached. */
+  cachedLinks: {
+    amends: (history) => ({
+      ...history,
+      calls: history.calls.filter((call) => !metCachedLinks(history, call)),
     }),
   },
 

@@ -142,6 +142,9 @@ export type Finding = {
   readonly message: string;
 };
 
+/** The mounts' `attr_timeout`. */
+export const ATTRIBUTES_MS = 1000;
+
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
 export const isConflictName = (path: string) => /\/\.\w+\.conflict-\d+$/.test(path);
 export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);

@@ -210,3 +210,25 @@ test("only a file that is open on a mount shows an append that follows its renam
   assert.equal(judged("mount1", 35), "linearizable");
   assert.equal(judged("client2", 0), "linearizable");
 });
+
+test("a mount takes a deleted hard link for its file, but only while the name is cached", () => {
+  const judged = (actor: Actor, startMs: number, name: Operation) =>
+    broken(
+      [
+        call(0, name),
+        call(20, { kind: "delete", path: Y, isRecursive: false }, { actor }),
+        call(
+          startMs,
+          { kind: "rename", path: X, to: Y, overwrites: true },
+          { actor: "mount1", outcome: "rejected", error: "EEXIST" },
+        ),
+      ],
+      { [X]: OLD },
+      { faults: [] },
+    );
+  const link = { kind: "link", path: X, to: Y } as const;
+  assert.equal(judged("client1", 40, link), "");
+  assert.equal(judged("client1", 2000, link), "linearizable");
+  assert.equal(judged("mount1", 40, link), "linearizable");
+  assert.equal(judged("client1", 40, { ...WRITE, path: Y }), "linearizable");
+});

@@ -2,6 +2,7 @@
  * The process behind a mount, as src/daemon/mount_daemon.ts runs it.
  * @module
  */
+
 import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
@@ -12,11 +13,11 @@ import { Accounts } from "../../../../src/front_ends/fuse/host/accounts.ts";
 import type { FuseRequest } from "../../../../src/front_ends/fuse/kernel/request.ts";
 import { MountedFiles } from "../../../../src/front_ends/fuse/mounted_files.ts";
 import { readStateLog, StateLog } from "../../../../src/front_ends/fuse/recovery/state_log.ts";
+import { ATTRIBUTES_MS } from "../contract/history.ts";
 import { machine, type Process } from "../machine/machine.ts";
 import { SESSION_TIMEOUT_MS } from "../scenario.ts";
 import { Caches, Kernel } from "./kernel.ts";
 
-export const ATTRIBUTES_MS = 1000;
 export const COMMIT_INTERVAL_MS = 5000;
 const DRAIN_MS = 1000;
 
