@@ -116,9 +116,9 @@ describe("a worker with data threads", () => {
     withWorker(async (fixture) => {
       const { channel } = fixture;
       await store(fixture);
-      assert.deepEqual(await longChunks(channel, whole), [4, 4, 4, 1]);
+      assert.deepEqual(await longChunks(channel, whole), [8, 5]);
       const afterSeek = await longChunks(channel, { ...whole, offset: CHUNK_BYTES });
-      assert.deepEqual(afterSeek, [1, 1, 1, 1, 1, 1, 1, 1, 4, 0]);
+      assert.deepEqual(afterSeek, [1, 1, 1, 1, 1, 1, 1, 1, 4]);
       const call = await channel.bidi(BlockWorker.methods.ReadBlock);
       call.send({ ...whole, chunkSize: LONG_CHUNK_BYTES });
       for await (const { chunk } of call.responses)
