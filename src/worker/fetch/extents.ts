@@ -113,7 +113,7 @@ export class Extents {
     return this.#scheduler.admits(costOf(block, lengthBytes, purpose === "demand"));
   }
 
-  /** That of all ranges from a block's kind of source. */
+  /** The load of all ranges from a block's kind of source. */
   loadOf(block: ColdBlock): Readonly<StoreLoad> {
     return this.#scheduler.loadOf(costOf(block, 0, false));
   }

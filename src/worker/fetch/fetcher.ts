@@ -358,13 +358,13 @@ export class Fetcher {
   #longRangeBytesOf(run: Run, block: ColdBlock, wantedBytes: number, totalBytes: number): number {
     if (block.relay !== undefined) return 0;
     const lengthBytes = run.windowBytes > 0 ? run.nextBytes - run.startBytes : 0;
+    const load = this.#extents.loadOf(block);
     const isLong =
       lengthBytes >= 2 * LONG_RANGE_BYTES &&
       totalBytes >= RANGES_PER_WINDOW * LONG_RANGE_BYTES &&
-      this.#extents.loadOf(block).expectedMs(LONG_RANGE_BYTES) <= LONG_RANGE_MS;
+      load.expectedMs(LONG_RANGE_BYTES) <= LONG_RANGE_MS;
     if (isLong) return LONG_RANGE_BYTES;
-    const othersBytes =
-      this.#extents.loadOf(block).runningBytes - (run.plannedBytes - run.nextBytes);
+    const othersBytes = load.runningBytes - (run.plannedBytes - run.nextBytes);
     const allBytes = Math.max(wantedBytes, windowAfter(lengthBytes)) + Math.max(0, othersBytes);
     const halfBytes = powerOfTwoUpTo(Math.max(wantedBytes, lengthBytes) / 2);
     return Math.min(rangeBytesOf(allBytes), halfBytes, this.#rangeBytesMax);

@@ -136,7 +136,7 @@ export class RangeScheduler {
     for (const job of this.#jobs) this.#end(job).reject(stopped());
   }
 
-  /** That of the ranges that share a limit with this one. */
+  /** The load of the ranges that share a limit with this one. */
   loadOf({ mountId, isRelayed }: RangeCost): StoreLoad {
     const loads = isRelayed === true ? this.#relayedLoads : this.#loads;
     const load = loads.get(mountId) ?? new StoreLoad(this.#concurrency);

@@ -32,13 +32,13 @@ export class LinkRate {
     this.#peakBytesPerMs = 0;
   }
 
-  /** What peers deliver now. */
+  /** The rate over the last RATE_MS, which falls in a pause. */
   recentBytesPerMs(nowMs: number): number {
     this.note(0, nowMs);
     return this.#recentBytesPerMs;
   }
 
-  /** What the link can carry. */
+  /** The peak rate of a fast link, or the recent rate of a slow one. */
   bytesPerMs(nowMs: number): number {
     this.note(0, nowMs);
     const isFast = this.#peakBytesPerMs >= FAST_BYTES_PER_MS;

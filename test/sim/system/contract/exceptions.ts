@@ -15,6 +15,7 @@ import {
   FILES,
   type History,
   isExternal,
+  isOnMount,
   isThrough,
   isWithin,
   type Operation,
@@ -93,8 +94,7 @@ function remainsOf(call: Call<"rename">, { calls, synced }: History): Call<"exte
 
 /** Whether a kernel has taken both names for one file, although another host has changed one. */
 function metCachedLinks({ calls, before }: History, call: Call): boolean {
-  if (call.kind !== "rename" || !call.actor.startsWith("mount") || call.error !== "EEXIST")
-    return false;
+  if (call.kind !== "rename" || !isOnMount(call) || call.error !== "EEXIST") return false;
   const links = calls.filter(({ kind }) => kind === "link");
   const whileCached = { ...call, startMs: call.startMs - ATTRIBUTES_MS };
   const changesName = (other: Call) =>
@@ -133,7 +133,7 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
     amends: (history) => ({
       ...history,
       calls: history.calls.map((call) => {
-        if (call.kind !== "read" || !call.actor.startsWith("mount")) return call;
+        if (call.kind !== "read" || !isOnMount(call)) return call;
         const patches = changesOf(history, call.path).filter(({ kind }) => kind === "patch");
         const cellCount = cellsOf(call.seen?.[0] ?? "").length;
         return patches.some(rivals(call)) ? { ...call, cellCount } : call;

@@ -149,6 +149,7 @@ export const isWithin = (path: string, top: string) => path === top || path.star
 export const isConflictName = (path: string) => /\/\.\w+\.conflict-\d+$/.test(path);
 export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
 export const isExternal = (call: Call): call is Call<"external"> => call.kind === "external";
+export const isOnMount = ({ actor }: Call) => actor.startsWith("mount");
 export const isChange = ({ kind }: Call) => !/read|list|sync|free|lock/.test(kind);
 export const storedAt = (store: Stored, path: string) => store.get(path) ?? ABSENT;
 export const contentAt = ({ namespace }: Snapshot, path: string) =>

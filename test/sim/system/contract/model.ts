@@ -27,6 +27,7 @@ import {
   FILES,
   type History,
   isExternal,
+  isOnMount,
   isThrough,
   isWithin,
   ROOT,
@@ -50,7 +51,6 @@ import {
 export type Step = (state: State) => readonly State[];
 
 const idOf = ({ actor, startMs }: Call) => `${actor}@${startMs}`;
-const isOnMount = ({ actor }: Call) => actor.startsWith("mount");
 const only =
   (holds: (state: State) => boolean): Step =>
   (state) =>

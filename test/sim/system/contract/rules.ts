@@ -16,6 +16,7 @@ import {
   type History,
   isConflictName,
   isExternal,
+  isOnMount,
   isThrough,
   isWithin,
   PATHS,
@@ -89,8 +90,7 @@ function isStoredInTime(history: History, call: Call): boolean {
       if (isThrough(call.writeType))
         return stored.some(
           (content) =>
-            content === call.content ||
-            (call.actor.startsWith("mount") && content.startsWith(call.content)),
+            content === call.content || (isOnMount(call) && content.startsWith(call.content)),
         );
       return call.storeAfter.has(call.path);
     case "append":
@@ -132,7 +132,7 @@ export function durabilityOf(history: History, call: Call): "judged" | "skipped"
       return other.to === call.path;
     if (call.kind === "write" && !isThrough(call.writeType)) return mayRemove(other);
     // Others can supersede an edit before its upload, and unlink a file that is open on a mount.
-    return call.kind === "write" ? call.actor.startsWith("mount") : "content" in call;
+    return call.kind === "write" ? isOnMount(call) : "content" in call;
   };
   return changesOf(history, call.path).some(obscures) ? "skipped" : "judged";
 }

@@ -2,7 +2,6 @@
  * The process behind a mount, as src/daemon/mount_daemon.ts runs it.
  * @module
  */
-
 import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
