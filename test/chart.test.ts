@@ -73,7 +73,7 @@ async function installed(
 }
 
 describe("the Helm chart", { skip }, () => {
-  // 28799a2 has the values of 1cb65bf.
+  // 28799a2 and a99835b have the values of 1cb65bf.
   for (const release of ["46ce0a8", "14cedc8", "1cb65bf"])
     test(`--reuse-values of ${release} gives the same objects as a new installation`, async (t) => {
       const chart = await mkdtemp(join(tmpdir(), "rockpool-chart-"));

@@ -13,7 +13,7 @@ import { useMount } from "./mounted_cluster.ts";
 import { buildRelease, hasRelease } from "./released_build.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-const RELEASES = ["1cb65bf", "28799a2"];
+const RELEASES = ["1cb65bf", "28799a2", "a99835b"];
 
 /** Holds a lock and begins two files. When its input ends, it appends a removed file to both. */
 const PROGRAM = `

@@ -28,6 +28,7 @@ const FEATURE_LEVELS: Readonly<Record<string, number>> = {
   "14cedc8": 12,
   "1cb65bf": 13,
   "28799a2": 14,
+  a99835b: 15,
 };
 const DAY_MS = 86_400_000;
 

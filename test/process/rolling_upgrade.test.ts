@@ -21,6 +21,7 @@ const RELEASES = [
   { release: "14cedc8", hasLeases: true },
   { release: "1cb65bf", hasLeases: true },
   { release: "28799a2", hasLeases: true },
+  { release: "a99835b", hasLeases: true },
 ];
 const UNDER_LOAD = /^\/load(\/|$)/;
 
