@@ -20,6 +20,8 @@ export interface Clock {
 export interface ClusterTime {
   /** For dates. */
   nowMs(): number;
+  /** Null unless this host's clock has just stepped. `nowMs` may be wrong until it resolves. */
+  settling(): Promise<void> | null;
   /** A time that a majority has reached, for deletions; null while that is unknown. */
   passedMs(): number | null;
 }

@@ -42,6 +42,33 @@ for (const stepMs of [8 * HOUR_MS, -8 * HOUR_MS])
     assert.deepEqual(clock.skewed("m1:19998"), []);
   });
 
+for (const [who, othersMs] of [
+  ["all clocks", 8 * HOUR_MS],
+  ["only the own clock", 0],
+] as const)
+  test(`after a step of ${who}, dates wait for the others' time`, async () => {
+    const { clock, host, compare, errorsMs } = setUp(0, 0);
+    await compare();
+    assert.equal(clock.settling(), null);
+    host.passedMs = 1;
+    host.errorMs = 8 * HOUR_MS;
+    errorsMs.fill(othersMs);
+    await clock.settling();
+    const agreedMs = NOW_MS + 1 + othersMs;
+    assert.deepEqual([clock.nowMs(), clock.passedMs()], [agreedMs, agreedMs]);
+    assert.equal(clock.settling(), null);
+  });
+
+test("while the others are silent after a step, no date is early and no TTL ends early", async () => {
+  const { clock, host, compare, errorsMs } = setUp(0, 0);
+  await compare();
+  errorsMs.fill(null);
+  host.passedMs = 1;
+  host.errorMs = HOUR_MS;
+  await clock.settling();
+  assert.deepEqual([clock.nowMs(), clock.passedMs()], [NOW_MS + 1 + HOUR_MS, NOW_MS + 1]);
+});
+
 test("without a majority, a time has passed only by the earlier clock", async () => {
   const { clock, host, compare } = setUp(0, null);
   host.errorMs = HOUR_MS;
@@ -54,12 +81,13 @@ test("a small skew changes nothing, and a master that is down keeps its vote for
   await compare();
   assert.deepEqual([clock.nowMs(), clock.passedMs(), clock.skewed("")], [NOW_MS, NOW_MS, []]);
   errorsMs.fill(null);
-  host.errorMs = HOUR_MS;
+  host.passedMs = 1;
+  host.errorMs = -HOUR_MS;
   await compare();
-  assert.equal(clock.nowMs(), NOW_MS + 900);
+  assert.equal(clock.nowMs(), NOW_MS + 701);
   host.passedMs = 2 * HOUR_MS;
   await compare();
-  assert.equal(clock.nowMs(), NOW_MS + 3 * HOUR_MS);
+  assert.equal(clock.nowMs(), NOW_MS + HOUR_MS);
 });
 
 test("a new leader that has started before the others ends no TTL until it has asked them", async () => {

@@ -4,6 +4,9 @@
  * Readings of the other masters' clocks are kept relative to the monotonic clock, so a step of this
  * host's clock shows at once. A master uses its own clock unless the median of all differs by more
  * than {@link SKEW_MAX_MS}.
+ *
+ * A step may have hit all clocks, as after a suspend, so the others are read again before anything
+ * is dated. In doubt a date is late, since an early one would shorten a TTL.
  * @module
  */
 import type { Clock, ClusterTime } from "../../base/world/ports.ts";
@@ -16,6 +19,8 @@ export type SkewedMaster = { readonly master: string; readonly aheadMs: number }
 
 /** `originMs` is the time of day at which this host's monotonic clock was zero. */
 type Reading = { readonly originMs: number; readonly atMs: number };
+/** Resolves to null for a master that does not tell its time. */
+type Read = (master: string) => Promise<number | null>;
 
 export class ClusterClock implements ClusterTime {
   readonly #host: Clock;
@@ -23,6 +28,10 @@ export class ClusterClock implements ClusterTime {
   /** When the others were last asked, and the origin by this host's clock then. */
   #compared: Reading | null = null;
   #doubtedMs = Number.NEGATIVE_INFINITY;
+  /** When the last comparison began that followed a step of this host's clock. */
+  #steppedMs = Number.NEGATIVE_INFINITY;
+  #compareAgain = async (): Promise<void> => {};
+  #settling: Promise<void> | null = null;
 
   constructor(host: Clock) {
     this.#host = host;
@@ -31,8 +40,19 @@ export class ClusterClock implements ClusterTime {
   nowMs(): number {
     const wallMs = this.#host.wallMs();
     if (this.#readings.size === 0) return wallMs;
-    const [lowMs, highMs] = this.#medians(wallMs);
-    return unlessSkewed(wallMs, Math.min(Math.max(wallMs, lowMs), highMs));
+    const agreedMs = (sinceMs?: number) => {
+      const [lowMs, highMs] = this.#medians(wallMs, sinceMs);
+      return Math.min(Math.max(wallMs, lowMs), highMs);
+    };
+    return unlessSkewed(wallMs, Math.max(agreedMs(), agreedMs(this.#steppedMs)));
+  }
+
+  settling(): Promise<void> | null {
+    if (this.#settling === null && this.#readings.size > 0 && this.#hasStepped)
+      this.#settling = this.#compareAgain().finally(() => {
+        this.#settling = null;
+      });
+    return this.#settling;
   }
 
   passedMs(): number | null {
@@ -44,8 +64,12 @@ export class ClusterClock implements ClusterTime {
   /** True before the first comparison, after `doubt`, and after this host's clock has stepped. */
   get needsComparison(): boolean {
     const compared = this.#compared;
-    if (compared === null || compared.atMs < this.#doubtedMs) return true;
-    return Math.abs(this.#ownOriginMs() - compared.originMs) > SKEW_MAX_MS;
+    return compared === null || compared.atMs < this.#doubtedMs || this.#hasStepped;
+  }
+
+  get #hasStepped(): boolean {
+    const compared = this.#compared;
+    return compared !== null && Math.abs(this.#ownOriginMs() - compared.originMs) > SKEW_MAX_MS;
   }
 
   /** Call on a new leader: its voters may have been down at the last comparison. */
@@ -53,19 +77,15 @@ export class ClusterClock implements ClusterTime {
     this.#doubtedMs = this.#host.monotonicMs();
   }
 
-  /**
-   * Reads the clocks of the other masters, and forgets those of former ones.
-   * @param read resolves to null for a master that does not tell its time
-   */
-  async compare(
-    masters: readonly string[],
-    read: (master: string) => Promise<number | null>,
-  ): Promise<void> {
+  /** Reads the clocks of the other masters, and forgets those of former ones. */
+  async compare(masters: readonly string[], read: Read): Promise<void> {
+    this.#compareAgain = () => this.compare(masters, read);
     const compared = { originMs: this.#ownOriginMs(), atMs: this.#host.monotonicMs() };
     await Promise.all(masters.map((master) => this.#read(master, read)));
     const oldestMs = this.#host.monotonicMs() - READING_KEPT_MS;
     for (const [master, { atMs }] of this.#readings)
       if (atMs < oldestMs || !masters.includes(master)) this.#readings.delete(master);
+    if (this.#hasStepped) this.#steppedMs = compared.atMs;
     this.#compared = compared;
   }
 
@@ -77,7 +97,7 @@ export class ClusterClock implements ClusterTime {
       .filter(({ aheadMs }) => Math.abs(aheadMs) > SKEW_MAX_MS);
   }
 
-  async #read(master: string, read: (master: string) => Promise<number | null>): Promise<void> {
+  async #read(master: string, read: Read): Promise<void> {
     // The first attempt may include a slow lookup.
     for (let attempt = 0; attempt < 2; attempt++) {
       const askedMs = this.#host.monotonicMs();
@@ -96,10 +116,11 @@ export class ClusterClock implements ClusterTime {
   }
 
   /** The lower and the upper median of all clocks, which differ for an even number. */
-  #medians(wallMs: number): readonly [number, number] {
+  #medians(wallMs: number, sinceMs = Number.NEGATIVE_INFINITY): readonly [number, number] {
     const nowMs = this.#host.monotonicMs();
     const times = [wallMs];
-    for (const { originMs } of this.#readings.values()) times.push(Math.round(originMs + nowMs));
+    for (const { originMs, atMs } of this.#readings.values())
+      if (atMs >= sinceMs) times.push(Math.round(originMs + nowMs));
     times.sort((one, other) => one - other);
     return [times[(times.length - 1) >> 1] ?? wallMs, times[times.length >> 1] ?? wallMs];
   }

@@ -220,6 +220,8 @@ export class Proposer {
     operationId: Call["operationId"],
     times: Call["times"],
   ): Promise<DedupeRow> {
+    const settling = this.#clock.cluster?.settling();
+    if (settling) await settling;
     const timeMs = this.#times.next(clusterMs(this.#clock), this.#state.view.state().lastTimeMs);
     const { user, groups, isSuperuser } = principal;
     const payload = encodeEntry({
