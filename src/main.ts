@@ -114,8 +114,16 @@ function openTelemetry(configuration: Configuration) {
     clock,
     fileDescriptor: 1,
   });
+  process.on("exit", () => logger.flush());
+  const metrics = createMetrics();
+  metrics.serve({
+    name: "Rockpool.LogLinesDropped",
+    help: "Lines of the log that were lost to a full disk or a stalled reader",
+    kind: "counter",
+    read: () => logger.droppedCount(),
+  });
   const { levels } = logger;
-  return { levels, telemetry: createTelemetry(logger, createMetrics(), levels) };
+  return { levels, telemetry: createTelemetry(logger, metrics, levels) };
 }
 
 /** The exit code for a failed start. */

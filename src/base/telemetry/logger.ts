@@ -2,15 +2,16 @@
  * Writes the log: time, level, part, message, and facts.
  *
  * The other parts know no logger. They report events, and the entry point passes them on to this
- * one. A line is either text for people or one JSON object (pino's format). Lines are written
- * synchronously, because the last line before a crash matters most. The level of each part can be
- * changed at run time.
+ * one. A line is either text for people or one JSON object (pino's format). log_sink.ts writes
+ * them. The level of each part can be changed at run time.
  * @module
  */
 import { pino } from "pino";
 import { RockpoolError } from "../common/errors.ts";
 import { visible, visibleLines } from "../common/visible.ts";
+import { backgroundTimers } from "../world/node_world.ts";
 import type { Clock } from "../world/ports.ts";
+import { descriptorWriter, LogSink } from "./log_sink.ts";
 
 export const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 export type Level = (typeof LEVELS)[number];
@@ -18,7 +19,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 export interface Logger {
   log(level: Level, part: string, message: string, fields?: Fields): void;
-  /** Writes all buffered lines. Call it before the process ends. */
+  /** Writes the buffered lines, if that is possible soon. Call it before the process ends. */
   flush(): void;
 }
 
@@ -133,30 +134,40 @@ export function formatLine(line: {
   return `${time} ${line.level.toUpperCase().padEnd(5)} ${line.part} ${visibleLines(line.message)}${facts.join("")}\n`;
 }
 
-export function createLogger(options: LoggerOptions): Logger & { readonly levels: LevelControl } {
-  const destination = pino.destination({ dest: options.fileDescriptor, sync: true });
-  // The log's reader is gone, or its disk is full. The service goes on without a log.
-  destination.on("error", () => {});
-  const flush = () => destination.flushSync();
+type LineWriter = (level: Level, part: string, message: string, fields: Fields) => void;
+
+function lineWriter({ format, clock }: LoggerOptions, sink: LogSink): LineWriter {
+  if (format === "text")
+    return (level, part, message, fields) =>
+      sink.write(formatLine({ wallMs: clock.wallMs(), level, part, message, fields }));
+  const destination = { write: (line: string) => sink.write(line) };
+  const json = pino({ level: "trace", base: { pid: process.pid } }, destination);
+  // plain() keeps objects.
+  return (level, part, message, fields) =>
+    json[level]({ part, ...(plain(fields) as object) }, message);
+}
+
+export type ProcessLogger = Logger & {
+  readonly levels: LevelControl;
+  /** Lines lost because the disk was full or the reader stalled. */
+  droppedCount(): number;
+};
+
+export function createLogger(options: LoggerOptions): ProcessLogger {
+  const sink = new LogSink({
+    clock: options.clock,
+    timers: backgroundTimers,
+    write: descriptorWriter(options.fileDescriptor),
+    onDropped: (lineCount) => write("warn", "main", "logLinesDropped", { lineCount }),
+  });
+  const write: LineWriter = lineWriter(options, sink);
   const levels = new PartLevels(options.level);
-  if (options.format === "json") {
-    const json = pino({ level: "trace", base: { pid: process.pid } }, destination);
-    return {
-      levels,
-      log(level, part, message, fields = {}) {
-        if (!levels.isWritten(level, part)) return;
-        json[level]({ part, ...(plain(fields) as object) }, message); // plain() keeps objects
-      },
-      flush,
-    };
-  }
   return {
     levels,
     log(level, part, message, fields = {}) {
-      if (!levels.isWritten(level, part)) return;
-      const wallMs = options.clock.wallMs();
-      destination.write(formatLine({ wallMs, level, part, message, fields }));
+      if (levels.isWritten(level, part)) write(level, part, message, fields);
     },
-    flush,
+    flush: () => sink.flush(),
+    droppedCount: () => sink.droppedCount,
   };
 }
