@@ -91,7 +91,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   rest: [...BASE, "client", "web", "s3"],
   // Runs in the browser: of the others it takes types alone, and what computes.
   web_ui: ["common", "telemetry", "web"],
-  zookeeper: WORDS,
+  zookeeper: [...WORDS, "ufs_journal"], // it implements that folder's Elector
   // Joins the parts to the machine; only entry points import it.
   daemon: [
     ...[...BASE, "raft", "rpc", "kv", "ufs", "ufs_journal", "journal", "zookeeper"],

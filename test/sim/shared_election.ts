@@ -2,7 +2,7 @@
  * Simulates ZooKeeper's election with its weaknesses. A chosen master that is paused or cut off
  * still believes to be chosen, until its own clock or a server says otherwise, although another one
  * may already be chosen. Notifications arrive late. The session of a dead master lasts until it
- * expires.
+ * expires, and an outage of the servers renews all sessions.
  *
  * One guarantee holds: `isChosenFor` is never true once another master can be chosen. The session's
  * time counts from the sending of the last answered ping, by clocks of which at least one runs. (An
@@ -15,6 +15,7 @@ import type {
   Candidate,
   Elector,
   ElectorListener,
+  Readiness,
 } from "../../src/consensus/ufs_journal/elector.ts";
 import type { SimRandom } from "./random.ts";
 import type { Lane, Scheduler } from "./scheduler.ts";
@@ -29,6 +30,7 @@ type Session = {
   readonly elector: VirtualElector;
   expiresMs: number;
   isAlive: boolean;
+  readiness: Readiness | null;
 };
 
 /** The election's servers. */
@@ -75,7 +77,7 @@ export class VirtualElection {
   }
 
   open(elector: VirtualElector): Session {
-    const session = { elector, expiresMs: 0, isAlive: true };
+    const session = { elector, expiresMs: 0, isAlive: true, readiness: null };
     this.#electors.add(elector);
     this.#line.push(session);
     this.extend(session);
@@ -96,6 +98,12 @@ export class VirtualElection {
     session.isAlive = false;
     this.#line = this.#line.filter((each) => each !== session);
     this.#tell();
+  }
+
+  /** Ends the sessions that an elector has given up, as the removal of their nodes does. */
+  closeFormer(current: Session): void {
+    for (const session of this.#line)
+      if (session.elector === current.elector && session !== current) this.close(session);
   }
 
   #tell(): void {
@@ -126,8 +134,12 @@ export class VirtualElection {
     return true;
   }
 
-  addresses(): readonly { readonly address: string; readonly isChosen: boolean }[] {
-    return this.#line.map(({ elector }, at) => ({ address: elector.address, isChosen: at === 0 }));
+  candidates(): readonly Omit<Candidate, "isSelf">[] {
+    return this.#line.map(({ elector, readiness }, at) => ({
+      address: elector.address,
+      isChosen: at === 0,
+      readiness,
+    }));
   }
 }
 
@@ -168,7 +180,9 @@ export class VirtualElector implements Elector {
     const again = () => {
       if (this.#generation === generation && this.#session === null) this.#connect();
     };
-    this.#later(this.#election.timeoutMs / 2 + RECONNECT_MS, "connect again", again);
+    // Servers that are away refuse the connection; a cut line is silent.
+    const silentMs = this.#election.isAway ? 0 : this.#election.timeoutMs / 2;
+    this.#later(silentMs + RECONNECT_MS, "connect again", again);
     this.#election.ask(this.lane, "connect", () => {
       if (this.#generation !== generation || !this.lane.isAlive) return;
       const session = this.#election.open(this);
@@ -177,6 +191,9 @@ export class VirtualElector implements Elector {
         this.#session = session;
         [this.#ackedMs, this.#ackedWallMs] = [sentMs, sentWallMs];
         this.#ping(session);
+        this.#election.ask(this.lane, "close former", () => {
+          if (this.#session === session) this.#election.closeFormer(session);
+        });
       });
     });
   }
@@ -267,9 +284,23 @@ export class VirtualElector implements Elector {
 
   candidates(): readonly Candidate[] {
     return this.#election
-      .addresses()
-      .map(({ address, isChosen }) => ({ address, isChosen, isSelf: address === this.address }));
+      .candidates()
+      .map((each) => ({ ...each, isSelf: each.address === this.address }));
   }
+
+  publish(readiness: Readiness): void {
+    const session = this.#session;
+    if (session === null || session.readiness === readiness) return;
+    this.#election.ask(this.lane, "publish", () => {
+      session.readiness = readiness;
+    });
+  }
+
+  lost(): readonly string[] {
+    return [];
+  }
+
+  async forget(): Promise<void> {}
 
   async close(): Promise<void> {
     const session = this.#session;

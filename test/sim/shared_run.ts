@@ -26,6 +26,7 @@ import { SimRandom } from "./random.ts";
 import { type RunOptions, type RunResult, simulate, type Told } from "./run_result.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SharedChecks } from "./shared_checks.ts";
+import { SharedDrills } from "./shared_drills.ts";
 import { VirtualElection, VirtualElector } from "./shared_election.ts";
 import { SharedNemesis } from "./shared_nemesis.ts";
 import { StoreWorld, stillStore, VirtualLogStore } from "./shared_store.ts";
@@ -171,6 +172,8 @@ class SharedRun {
     await stage.until("faults", () => false, plan.faultPhaseMs);
     await this.#heal();
     await this.#converge();
+    await this.#drill();
+    await this.#converge();
     await stage.readAll();
     stage.judge();
     await this.#verify();
@@ -185,6 +188,16 @@ class SharedRun {
       throw new Violation("I8", `not every master comes up again: ${standing()}`);
     await stage.probe(3 * plan.sessionTimeoutMs + TAKE_OVER_MS, standing);
     await stage.drain(() => false);
+  }
+
+  async #drill(): Promise<void> {
+    const { plan, scheduler, nodes, store, election, stage, nemesis } = this;
+    const name = await new SharedDrills({
+      ...{ plan, scheduler, nodes, store, election, stage, network: this.#network },
+      random: this.random.fork("drills"),
+      restart: (node) => nemesis.restart(node),
+    }).run();
+    this.eventCounts.set(name, 1);
   }
 
   /** Checks that all masters reach the end of the log with the same state. */

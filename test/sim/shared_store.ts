@@ -43,6 +43,8 @@ export class StoreWorld {
   readonly traits: StoreTraits;
   /** Hosts that cannot reach the store. */
   readonly cut = new Set<string>();
+  /** The fate of every call of these hosts, also in calm times. */
+  readonly links = new Map<string, StoreFate>();
   isFull = false;
   isSlow = false;
   isCalm = false;
@@ -70,6 +72,8 @@ export class StoreWorld {
 
   fateOf({ kind }: StoreCall, host: string, isFence: boolean): StoreFate {
     const { random, traits } = this;
+    const link = this.links.get(host);
+    if (link !== undefined) return link;
     if (this.isCalm) return { delayMs: random.between(0.2, 3) };
     const latencyMs = random.skewed(0.2, traits.latencyMaxMs);
     const delayMs = this.isSlow ? latencyMs + random.skewed(0, 3000) : latencyMs;

@@ -321,7 +321,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
       const { message, remedy } = this.#readOnly;
       // Among several masters another one leads, so clients must try the next. Waiting proposals
       // may still be committed there.
-      const isAlone = this.#status.members.length === 1;
+      const isAlone = this.#status.members.filter(({ trouble }) => trouble !== "lost").length === 1;
       return new RockpoolError(isAlone ? "RESOURCE_EXHAUSTED" : "UNAVAILABLE", message, remedy);
     }
     const leader = this.#addressOf(this.#softState.leader);
@@ -574,7 +574,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     if (this.#softState.role !== "leader") return;
     const [best] = this.status()
       .members.filter((member) => !member.isSelf && member.isAvailable)
-      .filter(({ standing }) => standing === "voter")
+      .filter(({ standing, trouble }) => standing === "voter" && trouble === undefined)
       .sort((a, b) => (b.matchIndex ?? 0) - (a.matchIndex ?? 0));
     if (best === undefined) return;
     try {

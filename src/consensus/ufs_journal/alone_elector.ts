@@ -37,8 +37,16 @@ export class AloneElector implements Elector {
   }
 
   candidates(): readonly Candidate[] {
-    return [{ address: this.#address, isSelf: true, isChosen: true }];
+    return [{ address: this.#address, isSelf: true, isChosen: true, readiness: null }];
   }
+
+  publish(): void {}
+
+  lost(): readonly string[] {
+    return [];
+  }
+
+  async forget(): Promise<void> {}
 
   async close(): Promise<void> {
     this.#listener = null;

@@ -6,12 +6,21 @@
  * @module
  */
 
+/**
+ * `current`: it could serve at once. `behind`: it has yet to read or apply entries. `starting`: the
+ * same in its first seconds, when that is normal. `cutOff`: its attempts to catch up fail.
+ */
+export const READINESSES = ["current", "starting", "behind", "cutOff"] as const;
+export type Readiness = (typeof READINESSES)[number];
+
 export type Candidate = {
   /** host:port of the master's RPC port, as clients get it. */
   readonly address: string;
   readonly isSelf: boolean;
   /** True for the chosen master. It may not serve yet. */
   readonly isChosen: boolean;
+  /** Null when it has published none, as releases up to 0.6.0 do. */
+  readonly readiness: Readiness | null;
 };
 
 export type ElectorListener = {
@@ -21,7 +30,7 @@ export type ElectorListener = {
    * This master is no longer chosen: its session ended, or it resigned. It stands again by itself.
    */
   readonly onDeposed: (reason: string) => void;
-  /** The list of candidates, or the chosen one, has changed. */
+  /** The candidates, their readiness, the chosen one, or the lost masters have changed. */
   readonly onCandidates: () => void;
 };
 
@@ -41,7 +50,14 @@ export interface Elector {
   announce(): Promise<void>;
   /** Lets another candidate be chosen, if there is one, and stands again after it. */
   resign(): Promise<void>;
+  /** In the order in which they are chosen. */
   candidates(): readonly Candidate[];
+  /** Tells the other masters how soon this one could serve. Cheap while it does not change. */
+  publish(readiness: Readiness): void;
+  /** Addresses of masters that stood for election, and have gone without closing. */
+  lost(): readonly string[];
+  /** Takes a master off the list of lost ones. */
+  forget(address: string): Promise<void>;
   /** Stops standing for election. Another master can be chosen at once. */
   close(): Promise<void>;
 }

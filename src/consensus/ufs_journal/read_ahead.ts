@@ -10,7 +10,7 @@ import type { LogStore } from "../../ufs/log_store.ts";
 import { NUMBER, numberName } from "./windows.ts";
 
 /** Objects that a master far behind reads at once. */
-const READ_AHEAD = 16;
+export const READ_AHEAD = 16;
 
 export class ReadAhead {
   readonly #store: Pick<LogStore, "list">;

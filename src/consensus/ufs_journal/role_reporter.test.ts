@@ -17,7 +17,7 @@ test("only a chosen master that reads on tells how far it is, every 10 s", () =>
           told.push(message.event.index);
       },
     },
-    () => index,
+    { lastIndex: () => index, readiness: () => "current", onTick: () => {} },
   );
   const read = (seconds: number, entriesPerSecond: number) => {
     for (let second = 0; second < seconds; second++) {

@@ -3,26 +3,25 @@
  * the leader, the candidates, and how long appends and deliveries take.
  * @module
  */
-import { RockpoolError } from "../../base/common/errors.ts";
 import type { LogIndex, MemberId } from "../../base/common/ids.ts";
 import { Timer as Stopwatch } from "../../base/telemetry/timer.ts";
 import type { Timer, World } from "../../base/world/ports.ts";
-import type { FromThread, ThreadStatus } from "../journal/api/journal_protocol.ts";
+import type { FromThread, MemberStatus, ThreadStatus } from "../journal/api/journal_protocol.ts";
+import type { MemberTrouble } from "../journal/api/journal_system.ts";
 import { memberIdOf } from "../journal/api/member_ids.ts";
 import type { SoftState } from "../raft/messages.ts";
-import type { Elector } from "./elector.ts";
+import type { Elector, Readiness } from "./elector.ts";
 
 const STATUS_MS = 100;
 const PROGRESS_MS = 10_000;
 
-/** The error for attempts to add or remove a member. */
-export function noMembers(): RockpoolError {
-  return new RockpoolError(
-    "FAILED_PRECONDITION",
-    "Masters with a journal on a shared store have no list of members",
-    "Start or stop masters instead: who runs with the same ZooKeeper takes part",
-  );
-}
+/** The state of this master's loop. */
+export type LoopState = {
+  readonly lastIndex: () => LogIndex;
+  readonly readiness: () => Readiness;
+  /** Called before each regular report. */
+  readonly onTick: () => void;
+};
 
 export type StandingOptions = {
   readonly elector: Elector;
@@ -33,7 +32,7 @@ export type StandingOptions = {
 
 export class RoleReporter {
   readonly #options: StandingOptions;
-  readonly #lastIndex: () => LogIndex;
+  readonly #loop: LoopState;
   readonly appends = new Stopwatch();
   readonly lags = new Stopwatch();
   #softState: SoftState = { role: "follower", term: 0, leader: null };
@@ -42,9 +41,9 @@ export class RoleReporter {
   /** Where a chosen master that does not lead yet was when it began, or last told so. */
   #progress: { readonly index: LogIndex; readonly atMs: number } | null = null;
 
-  constructor(options: StandingOptions, lastIndex: () => LogIndex) {
+  constructor(options: StandingOptions, loop: LoopState) {
     this.#options = options;
-    this.#lastIndex = lastIndex;
+    this.#loop = loop;
   }
 
   get softState(): SoftState {
@@ -55,6 +54,7 @@ export class RoleReporter {
   begin(): void {
     this.#timer = this.#options.world.timers.after(STATUS_MS, () => {
       if (this.#isEnded) return;
+      this.#loop.onTick();
       this.#tell();
       this.#tellProgress();
       this.begin();
@@ -64,7 +64,7 @@ export class RoleReporter {
   /** No master serves while the chosen one reads the log, which may take minutes. */
   #tellProgress(): void {
     const { world, post } = this.#options;
-    const now = { index: this.#lastIndex(), atMs: world.clock.monotonicMs() };
+    const now = { index: this.#loop.lastIndex(), atMs: world.clock.monotonicMs() };
     const before = this.#progress ?? now;
     const isDue = now.atMs - before.atMs >= PROGRESS_MS && now.index > before.index;
     if (this.#softState.role !== "candidate") this.#progress = null;
@@ -117,22 +117,32 @@ export class RoleReporter {
     this.#tell();
   }
 
+  /** The candidates in their order, then the lost masters. */
+  members(): readonly MemberStatus[] {
+    const { address: own, elector } = this.#options;
+    const states = new Map<string, MemberTrouble | "current">();
+    for (const { address, readiness } of elector.candidates())
+      states.set(address, readiness ?? "current");
+    states.set(own, this.#loop.readiness());
+    for (const address of elector.lost()) if (!states.has(address)) states.set(address, "lost");
+    return [...states].map(([address, state]) => ({
+      id: memberIdOf(address),
+      address,
+      isSelf: address === own,
+      standing: "voter",
+      isAvailable: state !== "lost" && state !== "cutOff",
+      ...(state !== "current" && { trouble: state }),
+      matchIndex: null,
+    }));
+  }
+
   status(): ThreadStatus {
-    const { address: ownAddress, elector } = this.#options;
-    const addresses = elector.candidates().map(({ address }) => address);
-    const lastIndex = this.#lastIndex();
+    const lastIndex = this.#loop.lastIndex();
     return {
-      self: memberIdOf(ownAddress),
+      self: memberIdOf(this.#options.address),
       lastIndex,
       commitIndex: lastIndex,
-      members: [...new Set([...addresses, ownAddress])].map((address) => ({
-        id: memberIdOf(address),
-        address,
-        isSelf: address === ownAddress,
-        standing: "voter" as const,
-        isAvailable: true,
-        matchIndex: null,
-      })),
+      members: this.members(),
       flushes: this.appends.read(),
       lags: this.lags.read(),
     };

@@ -10,7 +10,7 @@ import { crc32c, encoder, Memory } from "../journal/journal_fixture.ts";
 import { nodeFileSystem } from "../journal/log/file_system.ts";
 import { ReplicatedJournal } from "../journal/replicated_journal.ts";
 import { Checkpoints } from "./checkpoints.ts";
-import type { Candidate, Elector, ElectorListener } from "./elector.ts";
+import type { Candidate, Elector, ElectorListener, Readiness } from "./elector.ts";
 import {
   MemoryLogStore,
   SharedObjects,
@@ -48,6 +48,7 @@ class TestElector implements Elector {
   isChosen = false;
   isSure = true;
   announceCount = 0;
+  readiness: Readiness | null = null;
 
   constructor(address: string, election: Election) {
     this.address = address;
@@ -96,8 +97,19 @@ class TestElector implements Elector {
       address: each.address,
       isSelf: each === this,
       isChosen: at === 0,
+      readiness: each.readiness,
     }));
   }
+
+  publish(readiness: Readiness): void {
+    this.readiness = readiness;
+  }
+
+  lost(): readonly string[] {
+    return [];
+  }
+
+  async forget(): Promise<void> {}
 
   async close(): Promise<void> {
     this.listener = null;
@@ -550,4 +562,37 @@ test("who was deposed and chosen again while its fence was looked at begins no l
   await until(() => two.journal.isServing());
   await two.journal.readBarrier();
   assert.deepEqual(two.machine.words(), ["a", "b"]);
+});
+
+test("a standby that cannot read is reported, and yields to one that has caught up", async () => {
+  const cluster = new Cluster();
+  const [one, two] = await cluster.pair();
+  const three = await cluster.started();
+  const troubles = () => one.journal.status().members.map(({ trouble }) => trouble ?? "none");
+  await until(() => troubles().join() === "none,none,none");
+  two.fate = () => ({ failure: "before" });
+  await until(() => two.count("storeTrouble") > 0);
+  two.skippedMs += 6000;
+  await until(() => troubles().join() === "none,cutOff,none");
+  await one.journal.close();
+  await until(() => three.journal.isServing());
+  assert.match(JSON.stringify(two.events), /another master has caught up/);
+});
+
+test("a chosen master that is behind keeps its place while no other has caught up", async () => {
+  const cluster = new Cluster();
+  const [one, two] = await cluster.pair();
+  const three = await cluster.started();
+  for (const standby of [two, three]) {
+    standby.fate = () => ({ failure: "before" });
+    await until(() => standby.count("storeTrouble") > 0);
+    standby.skippedMs += 6000;
+    await until(() => standby.elector.readiness === "cutOff");
+  }
+  await one.propose("a");
+  await one.journal.close();
+  await until(() => two.journal.status().role === "candidate");
+  two.fate = () => ({});
+  await until(() => two.journal.isServing());
+  assert.deepEqual([two.count("deposed"), two.machine.words()], [0, ["a"]]);
 });

@@ -9,9 +9,11 @@
  * - A master whose append collides stops leading at once, whatever ZooKeeper says.
  * - Reads are answered while this master is chosen by its own clock. In doubt it asks the store for
  *   the next object, since no other master can lead without making it.
+ * - A chosen master that cannot lead soon yields to one that can (readiness.ts).
  * - The loop reports every failure of the store, and tries again.
  * @module
  */
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { LogIndex, MemberId, Term } from "../../base/common/ids.ts";
 import { unreachable } from "../../base/common/invariant.ts";
 import { Idle, orTimeout, Pauses } from "../../base/world/waiting.ts";
@@ -24,19 +26,21 @@ import {
   type ToThread,
   unpack,
 } from "../journal/api/journal_protocol.ts";
-import { memberIdOf } from "../journal/api/member_ids.ts";
 import type { StatePosition } from "../raft/messages.ts";
 import { Appender, fatalEvent, isBug, RETRY_MS_MAX, RETRY_MS_MIN } from "./appender.ts";
+import type { Readiness } from "./elector.ts";
 import { Lineage } from "./lineage.ts";
 import {
   endOf,
+  isFence,
   type LogEnd,
   type LogEntry,
   type LogObject,
   placeEntry,
   randomWriter,
 } from "./log_object.ts";
-import { noMembers, RoleReporter } from "./role_reporter.ts";
+import { ReadinessTracker } from "./readiness.ts";
+import { RoleReporter } from "./role_reporter.ts";
 import type { SharedJournalOptions } from "./shared_journal_options.ts";
 import type { Leadership } from "./ufs_log.ts";
 import { Unapplied } from "./unapplied.ts";
@@ -63,6 +67,7 @@ export class SharedJournalLoop {
   readonly #role: RoleReporter;
   readonly #appender: Appender;
   readonly #lineage: Lineage;
+  readonly #tracker: ReadinessTracker;
   /** Wakes the loop when there is something to do. */
   readonly #news: Idle;
   /** Pauses after failures, so that requests do not cause calls to a failing store. */
@@ -89,7 +94,12 @@ export class SharedJournalLoop {
     this.#options = options;
     this.#news = new Idle(options.world.timers);
     this.#pauses = new Pauses(options.world.timers);
-    this.#role = new RoleReporter(options, () => this.#end.index);
+    this.#tracker = new ReadinessTracker(options.tailMs);
+    this.#role = new RoleReporter(options, {
+      lastIndex: () => this.#end.index,
+      readiness: () => this.#readiness(),
+      onTick: () => this.#checkReadiness(),
+    });
     this.#lineage = new Lineage(options.log);
     this.#appender = new Appender({
       log: options.log,
@@ -116,11 +126,7 @@ export class SharedJournalLoop {
         this.#transfer(message.requestId, message.to);
         break;
       case "remove":
-        this.#post({
-          kind: "done",
-          requestId: message.requestId,
-          outcome: plainError(noMembers()),
-        });
+        void this.#remove(message.requestId, message.address); // it answers with its own failure
         break;
       case "checkpoint":
         void this.#checkpoint(message.requestId); // it answers with its own failure
@@ -170,6 +176,7 @@ export class SharedJournalLoop {
       return;
     }
     const tookMs = world.clock.monotonicMs() - beganMs;
+    this.#tracker.started(beganMs + tookMs);
     const { index, epoch } = this.#end;
     this.#event({ kind: "sharedJournalOpened", index, epoch, tookMs });
     this.#post({ kind: "started", status: this.#role.status(), softState: this.#role.softState });
@@ -226,6 +233,7 @@ export class SharedJournalLoop {
           return;
         }
         this.#appender.tell(error);
+        this.#tracker.setFailing(true);
         failingSinceMs ??= clock.monotonicMs();
         const isPatient = clock.monotonicMs() - failingSinceMs <= STEP_ASIDE_MS;
         if (this.#choice !== null && !isPatient && this.#hasOthers())
@@ -235,6 +243,24 @@ export class SharedJournalLoop {
       }
     }
     this.#endReign();
+  }
+
+  #readiness(): Readiness {
+    if (this.#leadership !== null) return "current";
+    return this.#tracker.at(this.#options.world.clock.monotonicMs());
+  }
+
+  /** Publishes the readiness, and yields if it is time. The loop may be waiting for the store. */
+  #checkReadiness(): void {
+    const { elector, world } = this.#options;
+    if (this.#isClosed) return;
+    elector.publish(this.#readiness());
+    if (this.#choice === null) return;
+    const isAnotherCurrent = elector
+      .candidates()
+      .some(({ isSelf, readiness }) => !isSelf && readiness === "current");
+    const reason = this.#tracker.reasonToYield(world.clock.monotonicMs(), isAnotherCurrent);
+    if (reason !== null) this.#giveUp(reason);
   }
 
   /** True when another candidate could take over. */
@@ -261,18 +287,22 @@ export class SharedJournalLoop {
     const nowMs = world.clock.monotonicMs();
     const isThorough = this.#choice !== null || nowMs - this.#thoroughMs >= this.#thoroughWaitMs;
     const found = await log.after(this.#end, isThorough);
+    this.#tracker.setFailing(false);
     if (isThorough || found.kind !== "end") this.#thoroughMs = nowMs;
     switch (found.kind) {
       case "objects":
         // After one merged file there may be more.
         this.#thoroughWaitMs = isThorough ? 0 : THOROUGH_MS_MIN;
         for (const object of found.objects) this.#take(object);
+        if (found.isAll === true) this.#tracker.reachedEnd(nowMs, this.#unapplied.lastIndex);
         return found.objects.length > 0;
       case "behind":
         await this.#install();
         return true;
       case "end":
-        if (isThorough)
+        this.#tracker.reachedEnd(nowMs, this.#unapplied.lastIndex);
+        if (!isThorough) this.#tracker.polled(world.clock.monotonicMs() - nowMs);
+        else
           this.#thoroughWaitMs = Math.min(
             THOROUGH_MS_MAX,
             Math.max(THOROUGH_MS_MIN, 2 * this.#thoroughWaitMs),
@@ -287,6 +317,7 @@ export class SharedJournalLoop {
     const { firstIndex, entries, epoch, madeMs } = object;
     this.#end = endOf(object);
     this.#lineage.add(firstIndex, object);
+    if (!isFence(object)) this.#tracker.anotherLed();
     this.#role.lags.record(Math.max(0, this.#options.world.clock.wallMs() - madeMs));
     this.#deliver(firstIndex, epoch, entries);
     if (this.#role.softState.term !== epoch) this.#role.setRole(this.#standbyRole, epoch);
@@ -346,6 +377,7 @@ export class SharedJournalLoop {
 
   #applied(index: LogIndex, commandCount: number): void {
     this.#unapplied.appliedThrough(index);
+    this.#tracker.applied(index);
     this.#options.checkpoints.applied(index, commandCount);
     if (!this.#unapplied.isFull) this.#news.wake();
     if (this.#announceAt === null || index < this.#announceAt) return;
@@ -357,6 +389,7 @@ export class SharedJournalLoop {
 
   #onChosen(): void {
     this.#choice = {};
+    this.#tracker.chosen();
     this.#news.wake();
   }
 
@@ -390,6 +423,7 @@ export class SharedJournalLoop {
     if (world.clock.monotonicMs() - this.#lastMs < tailMs) return;
     const isLast = await log.isLast(this.#end);
     this.#lastMs = world.clock.monotonicMs();
+    this.#appender.troubleIsOver();
     if (!isLast && this.#leadership === leadership) this.#giveUp("another master has appended");
   }
 
@@ -446,6 +480,7 @@ export class SharedJournalLoop {
     if (this.#choice === choice && !this.#isClosed) {
       this.#leadership = leadership;
       this.#announceAt = index;
+      this.#tracker.led();
       this.#lastMs = this.#options.world.clock.monotonicMs();
       this.#role.setRole("leader", epoch);
     } else this.#role.setRole(this.#standbyRole, epoch);
@@ -453,6 +488,7 @@ export class SharedJournalLoop {
   }
 
   #endReign(): void {
+    if (this.#leadership !== null) this.#tracker.reachedEnd(this.#lastMs, null);
     this.#leadership = null;
     this.#announceAt = null;
     const proposals = this.#proposals;
@@ -573,13 +609,30 @@ export class SharedJournalLoop {
   // — administration —
 
   #transfer(requestId: number, to: MemberId): void {
-    const { elector } = this.#options;
     // The elector determines the next leader; the leader cannot choose another one.
-    const next = elector.candidates().find(({ isSelf }) => !isSelf);
-    const isBegun =
-      this.#leadership !== null && next !== undefined && memberIdOf(next.address) === to;
+    const next = this.#role
+      .members()
+      .find(({ isSelf, trouble }) => !isSelf && trouble === undefined);
+    const isBegun = this.#leadership !== null && next?.id === to;
     this.#post({ kind: "transferAnswer", requestId, isBegun });
     if (isBegun) this.#giveUp("it hands over");
+  }
+
+  async #remove(requestId: number, address: string): Promise<void> {
+    const { elector } = this.#options;
+    try {
+      if (!elector.lost().includes(address))
+        throw new RockpoolError(
+          "FAILED_PRECONDITION",
+          "Masters that share a journal have no quorum: whoever runs with the same ZooKeeper takes part",
+          "Stop the master itself; only a lost one needs to be removed",
+        );
+      await elector.forget(address);
+      this.#role.candidatesChanged();
+      this.#post({ kind: "done", requestId, outcome: null });
+    } catch (error) {
+      this.#post({ kind: "done", requestId, outcome: plainError(error) });
+    }
   }
 
   async #checkpoint(requestId: number): Promise<void> {

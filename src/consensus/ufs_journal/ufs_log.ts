@@ -48,7 +48,7 @@ import {
   placeOf,
   sealOf,
 } from "./log_object.ts";
-import { ReadAhead } from "./read_ahead.ts";
+import { READ_AHEAD, ReadAhead } from "./read_ahead.ts";
 import { NUMBER, numberName, Windows } from "./windows.ts";
 
 const REMOVED_AT_ONCE = 16;
@@ -67,7 +67,12 @@ export type Horizon = {
 
 /** The objects after an end of the log. */
 export type Found =
-  | { readonly kind: "objects"; readonly objects: readonly LogObject[] }
+  | {
+      readonly kind: "objects";
+      readonly objects: readonly LogObject[];
+      /** True when a listing showed no more. A busy log never has an `end`. */
+      readonly isAll?: boolean;
+    }
   | { readonly kind: "end" }
   /** The next objects were trimmed, so the state must begin from the newest checkpoint. */
   | { readonly kind: "behind" };
@@ -320,7 +325,9 @@ export class UfsLog {
       if (!follows(object, last)) break;
       objects.push(object);
     }
-    return this.#sure(end, objects);
+    const found = await this.#sure(end, objects);
+    const isAll = wanted.length < READ_AHEAD && objects.length > wanted.length;
+    return found.kind === "objects" && found.objects === objects ? { ...found, isAll } : found;
   }
 
   /** Leaves out a last fence that may be buried. */

@@ -14,6 +14,11 @@ export class Unapplied {
     return this.#bytes > BYTES_MAX;
   }
 
+  /** Null when everything is applied. */
+  get lastIndex(): LogIndex | null {
+    return this.#batches.at(-1)?.lastIndex ?? null;
+  }
+
   given(lastIndex: LogIndex, sizeBytes: number): void {
     this.#batches.push({ lastIndex, sizeBytes });
     this.#bytes += sizeBytes;

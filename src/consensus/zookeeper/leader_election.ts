@@ -1,5 +1,6 @@
 /**
- * Stands for election among the masters until it is closed. masters.ts describes the nodes.
+ * Stands for election among the masters until it is closed. masters.ts and roster.ts describe the
+ * nodes.
  *
  * - A candidate is chosen when no node has a lower number than its own. Numbers rise, so it stays
  *   chosen until its node is gone: with its session, by {@link LeaderElection.resign}, or because
@@ -8,7 +9,8 @@
  *   every master shows the candidates. With a few masters that causes no flood of requests.
  * - *A lost connection* has no effect while the session lives. *An expired session* ends the
  *   leadership. A new session is opened, with growing pauses, and the candidate stands behind all
- *   others.
+ *   others. The servers may keep the old session, above all after their own outage, so the
+ *   candidate removes its nodes.
  * - The answer to `create` may get lost. Then the node is searched by its unique name before
  *   another one is created.
  * - A starting process removes the nodes of an earlier one with the same address. That one must be
@@ -20,11 +22,13 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { jittered } from "../../base/common/backoff.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { ignoring, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import type { World } from "../../base/world/ports.ts";
 import { Latch, Pauses, within } from "../../base/world/waiting.ts";
+import type { Candidate, Elector, ElectorListener, Readiness } from "../ufs_journal/elector.ts";
 import { parseConnectString } from "./connect_string.ts";
 import { createCandidate, type JournalMark } from "./journal_mark.ts";
 import {
@@ -35,6 +39,7 @@ import {
   readContestants,
 } from "./masters.ts";
 import { type ErrorCode, isZooKeeperError, type Step } from "./protocol.ts";
+import { Roster, type RosterEntry } from "./roster.ts";
 import { ANY_VERSION, ZooKeeper } from "./zookeeper.ts";
 
 export type ElectionEvent =
@@ -46,19 +51,8 @@ export type ElectionEvent =
   | { readonly kind: "chosen"; readonly node: string }
   | { readonly kind: "deposed"; readonly reason: string }
   | { readonly kind: "announced"; readonly path: string }
+  | { readonly kind: "rosterRefused"; readonly reason: string }
   | { readonly kind: "electionFailing"; readonly reason: string };
-
-export type ElectionListener = {
-  readonly onChosen: () => void;
-  readonly onDeposed: (reason: string) => void;
-  readonly onCandidates: () => void;
-};
-
-export type Candidate = {
-  readonly address: string;
-  readonly isSelf: boolean;
-  readonly isChosen: boolean;
-};
 
 export type LeaderElectionOptions = MasterPaths & {
   /** "host1:2181,host2:2181/chroot" */
@@ -93,9 +87,15 @@ type Candidacy = {
   isChosen: boolean;
   /** Called to resolve the calls of `resign`. */
   resigning: (() => void)[];
-  readonly addresses: Map<string, string>;
+  contestants: ReadonlyMap<string, Contestant>;
+  /** The readiness that this session has written to the roster. */
+  published: Readiness | null;
+  /** Whether the servers deny this session access to the roster. */
+  isRosterRefused: boolean;
 };
 
+/** Older sessions have expired on the servers, too, since these granted so many new ones. */
+const FORMER_SESSIONS_MAX = 16;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 5000;
 const ANNOUNCE_PAUSE_MIN_MS = 20;
@@ -109,13 +109,17 @@ const PASSING: readonly ErrorCode[] = ["CONNECTIONLOSS", "NONODE", "NODEEXISTS"]
  */
 const UNSURE_SHARE = 1 / 4;
 
-export class LeaderElection {
+export class LeaderElection implements Elector {
   readonly #options: LeaderElectionOptions;
   readonly #world: World;
   readonly #pauses: Pauses;
-  #listener: ElectionListener | null = null;
+  #listener: ElectorListener | null = null;
   #candidacy: Candidacy | null = null;
   #candidates: readonly Candidate[] = [];
+  readonly #roster: Roster;
+  #readiness: Readiness = "starting";
+  #lost: readonly string[] = [];
+  #formerSessions: readonly bigint[] = [];
   #isClosed = false;
   #hasStood = false;
   #why = "no server was reached yet";
@@ -130,6 +134,7 @@ export class LeaderElection {
     parseConnectString(options.connect);
     this.#options = options;
     this.#world = options.world;
+    this.#roster = new Roster(options.electionPath, options.journal?.group ?? "");
     this.#pauses = new Pauses(options.world.timers);
   }
 
@@ -138,7 +143,7 @@ export class LeaderElection {
    * @throws RockpoolError UNAVAILABLE when no server answers within the connection timeout;
    * FAILED_PRECONDITION when the others have another journal; UNAUTHENTICATED, PERMISSION_DENIED
    */
-  async start(listener: ElectionListener): Promise<void> {
+  async start(listener: ElectorListener): Promise<void> {
     invariant(this.#run === null, "an election is started once");
     this.#listener = listener;
     const { connect, connectionTimeoutMs } = this.#options;
@@ -171,6 +176,24 @@ export class LeaderElection {
 
   candidates(): readonly Candidate[] {
     return this.#candidates;
+  }
+
+  publish(readiness: Readiness): void {
+    if (readiness === this.#readiness) return;
+    this.#readiness = readiness;
+    this.#candidacy?.news.open();
+  }
+
+  lost(): readonly string[] {
+    return this.#lost;
+  }
+
+  async forget(address: string): Promise<void> {
+    const keeper = this.#candidacy?.keeper;
+    if (keeper === undefined)
+      throw new RockpoolError("UNAVAILABLE", "This master has no ZooKeeper session", "Try again");
+    await this.#roster.remove(keeper, address);
+    this.#lost = this.#lost.filter((each) => each !== address);
   }
 
   /**
@@ -222,6 +245,9 @@ export class LeaderElection {
     const candidacy = this.#candidacy;
     if (candidacy !== null) {
       this.#depose(candidacy, "it was closed");
+      // Requests are carried out in order. If this one fails, the master is reported as lost.
+      if (this.#hasStood)
+        this.#roster.remove(candidacy.keeper, this.#options.address).catch(ignoring());
       // Ends the session and its nodes.
       await candidacy.keeper.close();
       candidacy.news.open();
@@ -251,8 +277,10 @@ export class LeaderElection {
       sessionTimeoutMs,
       world,
       onState: (state, reason) => {
-        if (state === "connected") onEvent?.({ kind: "zookeeperConnected", server: reason });
-        else if (state === "connecting") onEvent?.({ kind: "zookeeperDisconnected", reason });
+        if (state === "connected") {
+          onEvent?.({ kind: "zookeeperConnected", server: reason });
+          this.#pauses.wake();
+        } else if (state === "connecting") onEvent?.({ kind: "zookeeperDisconnected", reason });
         else if (state !== "closed") {
           onEvent?.({ kind: "zookeeperSessionEnded", reason });
           this.#depose(candidacy, `its ZooKeeper session ended: ${reason}`);
@@ -267,7 +295,9 @@ export class LeaderElection {
       unknown: null,
       isChosen: false,
       resigning: [],
-      addresses: new Map(),
+      contestants: new Map(),
+      published: null,
+      isRosterRefused: false,
     };
     this.#candidacy = candidacy;
     return candidacy;
@@ -302,7 +332,18 @@ export class LeaderElection {
 
   async #leave(candidacy: Candidacy): Promise<void> {
     this.#depose(candidacy, "its ZooKeeper session ended");
-    await candidacy.keeper.close();
+    const { keeper } = candidacy;
+    if (keeper.sessionId !== 0n)
+      this.#formerSessions = [...this.#formerSessions, keeper.sessionId].slice(
+        -FORMER_SESSIONS_MAX,
+      );
+    // Without a session, this master cannot know who is chosen.
+    if (!this.#isClosed)
+      this.#tell(
+        this.#candidates.map((each) => ({ ...each, isChosen: false })),
+        this.#lost,
+      );
+    await keeper.close();
     this.#candidacy = null;
     for (const resolve of candidacy.resigning.splice(0)) resolve();
   }
@@ -362,30 +403,50 @@ export class LeaderElection {
   }
 
   /**
-   * Removes the nodes of this candidate. The published address goes first, so that no more clients
-   * are sent here.
+   * Removes the nodes of one of this master's sessions. The published address goes first, so that
+   * no more clients are sent here.
    */
-  async #withdraw(candidacy: Candidacy): Promise<void> {
-    const { keeper, node } = candidacy;
+  async #removeNodes(keeper: ZooKeeper, session: bigint, node: string | null): Promise<void> {
     const { electionPath, leaderPath, address } = this.#options;
     const known = `${leaderPath}/${address}`;
     const stat = await keeper.exists(known);
-    if (stat?.ephemeralOwner === keeper.sessionId) await removed(keeper, known);
+    if (stat?.ephemeralOwner === session) await removed(keeper, known);
     if (node !== null) await removed(keeper, `${electionPath}/${node}`);
+  }
+
+  /** Stands again behind all others. */
+  async #withdraw(candidacy: Candidacy): Promise<void> {
+    const { keeper, node } = candidacy;
+    await this.#removeNodes(keeper, keeper.sessionId, node);
     candidacy.node = null;
     await this.#stand(candidacy);
     for (const resolve of candidacy.resigning.splice(0)) resolve();
   }
 
   async #look(candidacy: Candidacy): Promise<void> {
-    const { keeper, news, addresses } = candidacy;
+    const { keeper, news } = candidacy;
     const { electionPath } = this.#options;
-    const contestants = await readContestants(keeper, electionPath, addresses, news.open);
+    const contestants = await readContestants(
+      keeper,
+      electionPath,
+      candidacy.contestants,
+      news.open,
+    );
+    candidacy.contestants = new Map(contestants.map((each) => [each.name, each]));
+    // Each removal causes another look.
+    for (const { name, session } of contestants)
+      if (this.#formerSessions.includes(session)) {
+        await this.#removeNodes(keeper, session, name);
+        this.#options.onEvent?.({ kind: "predecessorRemoved", node: `${electionPath}/${name}` });
+      }
+    // Read second: a master that closes leaves the roster first, and so never appears as lost.
+    const roster = await this.#syncRoster(candidacy);
     // While it closes, its session and its node are still there.
     if (this.#isClosed || !isLiving(keeper)) return;
-    addresses.clear();
-    for (const { name, address } of contestants) addresses.set(name, address);
-    this.#tell(contestants, candidacy.node);
+    this.#tell(
+      candidatesOf(contestants, roster, candidacy.node),
+      [...roster.keys()].filter((address) => !contestants.some((each) => each.address === address)),
+    );
     if (candidacy.resigning.length > 0) return;
     const at = contestants.findIndex(({ name }) => name === candidacy.node);
     if (at === -1) {
@@ -409,15 +470,28 @@ export class LeaderElection {
     this.#call((listener) => listener.onDeposed(reason));
   }
 
-  #tell(contestants: readonly Contestant[], own: string | null): void {
-    const candidates = contestants.map(({ name, address }, at) => ({
-      address,
-      isSelf: name === own,
-      isChosen: at === 0,
-    }));
-    const text = JSON.stringify(candidates);
-    if (text === JSON.stringify(this.#candidates)) return;
+  /** Writes this master's entry if it has changed, and reads all. The election works without. */
+  async #syncRoster(candidacy: Candidacy): Promise<ReadonlyMap<string, RosterEntry>> {
+    const { keeper, news } = candidacy;
+    const readiness = this.#readiness;
+    if (candidacy.isRosterRefused || this.#isClosed) return new Map();
+    try {
+      if (candidacy.published !== readiness)
+        await this.#roster.write(keeper, this.#options.address, readiness);
+      candidacy.published = readiness;
+      return await this.#roster.read(keeper, news.open);
+    } catch (error) {
+      if (!isZooKeeperError(error, "NOAUTH", "INVALIDACL")) throw error;
+      candidacy.isRosterRefused = true;
+      this.#options.onEvent?.({ kind: "rosterRefused", reason: error.message });
+      return new Map();
+    }
+  }
+
+  #tell(candidates: readonly Candidate[], lost: readonly string[]): void {
+    if (isDeepStrictEqual([candidates, lost], [this.#candidates, this.#lost])) return;
     this.#candidates = candidates;
+    this.#lost = lost;
     this.#call((listener) => listener.onCandidates());
   }
 
@@ -425,7 +499,7 @@ export class LeaderElection {
    * Calls the listener later, in order. Never directly, because a call such as `isChosenFor` may
    * have discovered the end of the session.
    */
-  #call(tell: (listener: ElectionListener) => void): void {
+  #call(tell: (listener: ElectorListener) => void): void {
     const listener = this.#listener;
     if (listener !== null) queueMicrotask(() => tell(listener));
   }
@@ -453,6 +527,18 @@ export class LeaderElection {
     ];
     await keeper.multi(steps);
   }
+}
+
+function candidatesOf(
+  contestants: readonly Contestant[],
+  roster: ReadonlyMap<string, RosterEntry>,
+  ownNode: string | null,
+): readonly Candidate[] {
+  return contestants.map(({ name, address, session }, at) => {
+    const entry = roster.get(address);
+    const readiness = entry?.session === session ? entry.readiness : null;
+    return { address, isSelf: name === ownNode, isChosen: at === 0, readiness };
+  });
 }
 
 function isLiving(keeper: ZooKeeper): boolean {

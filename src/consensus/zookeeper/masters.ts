@@ -21,7 +21,12 @@ export type MasterPaths = {
 };
 
 /** A candidate. Lists begin with the chosen one. */
-export type Contestant = { readonly name: string; readonly address: string };
+export type Contestant = {
+  readonly name: string;
+  readonly address: string;
+  /** Id of the session that owns the node. */
+  readonly session: bigint;
+};
 
 export type MastersFound = {
   /** "host:port" of the serving master; null when there is none. */
@@ -49,30 +54,34 @@ export function inOrder(names: readonly string[]): readonly string[] {
 }
 
 /**
- * @param known addresses of nodes read before, which never change
+ * @param known nodes by name that were read before, which never change
  * @param watcher called when a candidate appears or disappears
  * @throws ZooKeeperError NONODE when the election path does not exist
  */
 export async function readContestants(
   keeper: ZooKeeper,
   electionPath: string,
-  known: ReadonlyMap<string, string> = new Map(),
+  known: ReadonlyMap<string, Contestant> = new Map(),
   watcher?: Watcher,
 ): Promise<readonly Contestant[]> {
   const { names } = await keeper.getChildren(electionPath, watcher);
   const found = await Promise.all(
     inOrder(names).map(async (name) => {
-      const address = known.get(name) ?? (await textOf(keeper, `${electionPath}/${name}`));
-      return address === null ? [] : [{ name, address }];
+      return known.get(name) ?? (await readContestant(keeper, electionPath, name)) ?? [];
     }),
   );
   return found.flat();
 }
 
 /** Null when the node has disappeared meanwhile. */
-async function textOf(keeper: ZooKeeper, path: string): Promise<string | null> {
+async function readContestant(
+  keeper: ZooKeeper,
+  electionPath: string,
+  name: string,
+): Promise<Contestant | null> {
   try {
-    return new TextDecoder().decode((await keeper.getData(path)).data);
+    const { data, stat } = await keeper.getData(`${electionPath}/${name}`);
+    return { name, address: new TextDecoder().decode(data), session: stat.ephemeralOwner };
   } catch (error) {
     if (!isZooKeeperError(error, "NONODE")) throw error;
     return null;

@@ -75,6 +75,8 @@ const REQUESTS_MAX = 4096;
 const ROUND_PAUSE_MIN_MS = 50;
 const ROUND_PAUSE_JITTER_MS = 150;
 const OPEN_WITHIN_MIN_MS = 200;
+/** A starting server may never answer a handshake. The dialer extends this for a slow one. */
+const OPEN_WITHIN_MAX_MS = 2000;
 const SET_WATCHES_BYTES = 128 * 1024;
 const CLOSE_WITHIN_MS = 1000;
 const PASSWORD_BYTES = 16;
@@ -246,7 +248,7 @@ export class Session {
       world: this.#world,
       handshake: this.#handshake,
       lastZxid: this.#lastZxid,
-      openWithinMs: Math.max(OPEN_WITHIN_MIN_MS, Math.round(shareMs)),
+      openWithinMs: Math.min(OPEN_WITHIN_MAX_MS, Math.max(OPEN_WITHIN_MIN_MS, Math.round(shareMs))),
       onOpen: (handshake) => this.#opened(connection, handshake),
       onPacket: (packet) => this.#received(packet),
       onClosed: (reason) => this.#lost(`${server.host}:${server.port}: ${reason}`),

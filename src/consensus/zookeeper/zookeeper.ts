@@ -118,20 +118,33 @@ export class ZooKeeper {
     return { path: this.#local(reader.text()), stat: readStat(reader) };
   }
 
-  /** Creates the node and its missing parents, all empty and persistent. */
+  /** Creates the node and its missing parents, also those of the chroot, empty and persistent. */
   async ensurePath(path: string): Promise<void> {
-    const names = path.split("/").filter((name) => name !== "");
-    for (let depth = 1; depth <= names.length; depth++) {
-      const node = `/${names.slice(0, depth).join("/")}`;
-      try {
-        await this.create(node, new Uint8Array());
-      } catch (error) {
-        // The servers look first whether this client may create nodes there.
-        const isThere =
-          isZooKeeperError(error, "NODEEXISTS") ||
-          (isZooKeeperError(error, "NOAUTH") && (await this.exists(node)) !== null);
-        if (!isThere) throw error;
-      }
+    requirePath(path);
+    await this.#ensureFull(this.#full(path));
+  }
+
+  async #ensureFull(full: string): Promise<void> {
+    if (full === "/") return;
+    const exists = this.#ask(OP.exists, `exists ${full}`, (writer) => {
+      writer.text(full);
+      writer.bool(false);
+    });
+    try {
+      await exists;
+      return;
+    } catch (error) {
+      // Newer servers refuse this question about a node that this client may not read.
+      if (isZooKeeperError(error, "NOAUTH")) return;
+      if (!isZooKeeperError(error, "NONODE")) throw error;
+    }
+    await this.#ensureFull(full.slice(0, full.lastIndexOf("/")) || "/");
+    try {
+      await this.#ask(OP.create, `create ${full}`, (writer) =>
+        writeCreate(writer, full, new Uint8Array(), {}),
+      );
+    } catch (error) {
+      if (!isZooKeeperError(error, "NODEEXISTS")) throw error;
     }
   }
 

@@ -54,6 +54,12 @@ export interface StateMachine<R> {
 
 export type Role = "leader" | "candidate" | "follower";
 
+/**
+ * Why a master with a shared journal cannot take over: it has yet to catch up, it cannot read the
+ * journal, or it has gone without a planned stop.
+ */
+export type MemberTrouble = "starting" | "behind" | "cutOff" | "lost";
+
 export type JournalMember = {
   readonly id: MemberId;
   /** host:port of the member's journal port. */
@@ -62,8 +68,12 @@ export type JournalMember = {
   readonly isLeader: boolean;
   /** A learner receives the log but does not vote. It becomes a voter once it has caught up. */
   readonly standing: "voter" | "learner";
-  /** Heard from within one election time-out; always true for this master itself. */
+  /**
+   * With Raft: heard from within one election time-out, or this master itself. With a shared
+   * journal: neither lost nor cut off.
+   */
   readonly isAvailable: boolean;
+  readonly trouble?: MemberTrouble;
   /** On the leader: the last index that the member is known to hold. Else null. */
   readonly matchIndex: LogIndex | null;
 };

@@ -1,0 +1,107 @@
+/**
+ * Judges how soon a master with a shared journal could serve, and when a chosen one yields to
+ * another. Pure.
+ *
+ * A master is *current* while it has applied everything that the log held a moment ago. Masters
+ * that are not current need no ranking: all go on reading, whoever is chosen, and the first to
+ * catch up gets the lead.
+ * @module
+ */
+import type { LogIndex } from "../../base/common/ids.ts";
+import type { Readiness } from "./elector.ts";
+
+/** A master counts as current for this long, besides its polling interval. */
+const CURRENT_MS = 5000;
+const TAKEOVER_MS_MIN = 1000;
+/** A takeover makes about eight calls to the store, one after the other. */
+const TAKEOVER_POLLS = 20;
+
+export class ReadinessTracker {
+  readonly #currentMs: number;
+  #startedMs = Number.POSITIVE_INFINITY;
+  /** This master has applied everything that the log held at this time. */
+  #asOfMs = Number.NEGATIVE_INFINITY;
+  /** The oldest end of the log that was read and is not applied yet. */
+  #pending: { readonly index: LogIndex; readonly asOfMs: number } | null = null;
+  #isFailing = false;
+  /** Duration of the last poll that found nothing. */
+  #pollMs = 0;
+  /** Since when this master is chosen and current without leading. */
+  #takeoverSinceMs: number | null = null;
+  #hasLed = false;
+  #timeoutCount = 0;
+
+  constructor(tailMs: number) {
+    this.#currentMs = CURRENT_MS + tailMs;
+  }
+
+  started(nowMs: number): void {
+    this.#startedMs = nowMs;
+  }
+
+  /**
+   * Everything that the log held at `asOfMs` was read.
+   * @param unapplied the last entry of it, unless that is applied
+   */
+  reachedEnd(asOfMs: number, unapplied: LogIndex | null): void {
+    if (unapplied === null) this.#asOfMs = Math.max(this.#asOfMs, asOfMs);
+    else this.#pending ??= { index: unapplied, asOfMs };
+  }
+
+  applied(index: LogIndex): void {
+    if (this.#pending === null || index < this.#pending.index) return;
+    this.#asOfMs = Math.max(this.#asOfMs, this.#pending.asOfMs);
+    this.#pending = null;
+  }
+
+  polled(tookMs: number): void {
+    this.#pollMs = tookMs;
+  }
+
+  /** Records whether the last attempt to use the store failed. */
+  setFailing(isFailing: boolean): void {
+    this.#isFailing = isFailing;
+  }
+
+  at(nowMs: number): Readiness {
+    if (nowMs - this.#asOfMs <= this.#currentMs) return "current";
+    if (nowMs - this.#startedMs <= this.#currentMs) return "starting";
+    return this.#isFailing ? "cutOff" : "behind";
+  }
+
+  chosen(): void {
+    this.#takeoverSinceMs = null;
+    this.#hasLed = false;
+  }
+
+  /**
+   * A master that has led does not yield until it is chosen anew: after an outage, it may be the
+   * only one to have entries that the store has lost.
+   */
+  led(): void {
+    this.#hasLed = true;
+    this.#timeoutCount = 0;
+  }
+
+  /** Another master appends, so takeovers do succeed. */
+  anotherLed(): void {
+    this.#timeoutCount = 0;
+  }
+
+  /**
+   * Why a chosen master that does not lead yet yields now; null when it goes on.
+   *
+   * One that was current may have lost the store just now, so its takeover has a timeout. That
+   * doubles each time, or masters on a store that is slow for all would yield for ever.
+   */
+  reasonToYield(nowMs: number, isAnotherCurrent: boolean): string | null {
+    if (this.at(nowMs) === "current") this.#takeoverSinceMs ??= nowMs;
+    if (!isAnotherCurrent || this.#hasLed) return null;
+    if (this.#takeoverSinceMs === null) return "another master has caught up, and it has not";
+    const timeoutMs =
+      Math.max(TAKEOVER_MS_MIN, TAKEOVER_POLLS * this.#pollMs) * 2 ** this.#timeoutCount;
+    if (nowMs - this.#takeoverSinceMs <= timeoutMs) return null;
+    this.#timeoutCount += 1;
+    return `it could not take over within ${Math.round(timeoutMs)} ms`;
+  }
+}
