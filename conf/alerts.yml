@@ -15,9 +15,16 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} masters do not answer the leader"
+          summary: "{{ $value }} masters are down, or cut off from the leader or the journal"
 
-      # With ZooKeeper, the leader does not know which masters there should be.
+      - alert: RockpoolMasterLagging
+        expr: Rockpool_LaggingMasters > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} masters do not catch up with the shared journal"
+
+      # With ZooKeeper, a master that was stopped on purpose does not count as lost.
       - alert: RockpoolMasterDown
         expr: up{job="rockpool-masters"} == 0
         for: 1m

@@ -2,7 +2,7 @@
  * Interface between the entry point and the daemons.
  * @module
  */
-import { hostname, userInfo } from "node:os";
+import { userInfo } from "node:os";
 import { EXIT, messageOf } from "../base/common/errors.ts";
 import { InvariantError } from "../base/common/invariant.ts";
 import { CommonKeys } from "../base/conf/common_keys.ts";
@@ -11,7 +11,7 @@ import type { LiveConfiguration } from "../base/conf/live.ts";
 import { dialTls } from "../base/conf/security_keys.ts";
 import type { LevelControl } from "../base/telemetry/logger.ts";
 import type { Telemetry } from "../base/telemetry/telemetry.ts";
-import { loopbackProblem, visibleAddress } from "../base/world/addresses.ts";
+import { loopbackProblem, ownHost } from "../base/world/addresses.ts";
 import type { World } from "../base/world/ports.ts";
 import type { Credentials } from "../network/rpc/channel.ts";
 import type { ImpersonationRule } from "../network/rpc/sasl.ts";
@@ -80,8 +80,7 @@ export function processCredentials(configuration: Configuration): Credentials {
 
 /** The name or address of this machine for other hosts, when the configuration has none. */
 export function machineName(configuration: Configuration): string {
-  const address = configuration.get(CommonKeys.ipAddressUsed) ? visibleAddress() : null;
-  return address ?? hostname();
+  return ownHost(configuration.get(CommonKeys.ipAddressUsed));
 }
 
 /** Logs a warning when other hosts cannot reach this process by the name that it announces. */

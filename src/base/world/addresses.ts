@@ -4,7 +4,7 @@
  */
 
 import { lookup } from "node:dns/promises";
-import { networkInterfaces } from "node:os";
+import { hostname, networkInterfaces } from "node:os";
 import { orTimeout } from "./waiting.ts";
 
 const RESOLVE_WITHIN_MS = 5000;
@@ -66,4 +66,9 @@ export async function loopbackProblem(
     if (peer !== own && !(await isLoopbackHost(peer))) remote.push(peer);
   if (remote.length === 0 || !(await isLoopbackHost(own))) return null;
   return `${own} is the loopback of this machine, and ${remote.join(", ")} cannot reach it`;
+}
+
+/** The name of this machine, or its address if that is preferred and there is one. */
+export function ownHost(prefersAddress: boolean): string {
+  return (prefersAddress ? visibleAddress() : null) ?? hostname();
 }

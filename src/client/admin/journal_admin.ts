@@ -18,6 +18,7 @@ import {
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../network/rpc/channel.ts";
 import { MasterChannel } from "../../network/rpc/master_channel.ts";
+import { isShared } from "./master_group.ts";
 
 const LOOK_MS = 1500;
 /** As Alluxio's command. */
@@ -134,7 +135,7 @@ export class JournalAdminClient {
    */
   async transferTo(address: string): Promise<number> {
     const { methods } = JournalMasterClientService;
-    const { answers } = await this.look();
+    const { answers, leader: before } = await this.look();
     const heir = this.#masters.find(
       (_, at) => answers[at]?.report !== null && answers[at]?.report?.address === address,
     );
@@ -158,11 +159,20 @@ export class JournalAdminClient {
           .catch(() => null); // this master may have ended; only the new leader matters
         const message = why?.transMsg.msg ?? "";
         if (message !== "") throw new RockpoolError("FAILED_PRECONDITION", message);
+        // With a shared journal, a chosen master may yield to another one.
+        if (before !== null && isShared(before)) await this.#requireNoOther(address, before.term);
       }
       if (nowMs - startedMs > TRANSFER_MS)
         throw new RockpoolError("DEADLINE_EXCEEDED", `it does not lead after ${TRANSFER_MS} ms`);
       await sleep(ASK_EVERY_MS);
     }
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION when another master has taken over since `term` */
+  async #requireNoOther(address: string, term: number): Promise<void> {
+    const { leader } = await this.look();
+    if (leader === null || leader.term <= term || leader.address === address) return;
+    throw new RockpoolError("FAILED_PRECONDITION", `${leader.address} could take over sooner`);
   }
 
   async #serves(channel: RpcChannel): Promise<boolean> {
@@ -235,25 +245,4 @@ export class JournalAdminClient {
     for (const channel of this.#masters) channel.close();
     this.#leader.close();
   }
-}
-
-/** The voters that remain when the member at `address` stops, and whether they are a quorum. */
-export function remainingVoters(
-  members: readonly RaftMember[],
-  address: string,
-): {
-  readonly isQuorum: boolean;
-  readonly needed: number;
-  readonly up: number;
-  readonly down: readonly string[];
-} {
-  const voters = members.filter(({ isVoter }) => isVoter);
-  const others = voters.filter((member) => member.address !== address);
-  const down = others.filter(({ isAvailable }) => !isAvailable).map((member) => member.address);
-  const needed = Math.floor(voters.length / 2) + 1;
-  const up = others.length - down.length;
-  const isVoter = others.length < voters.length;
-  // A sole voter has no others to consider, and a member that does not vote is not needed for a
-  // quorum.
-  return { isQuorum: !isVoter || voters.length === 1 || up >= needed, needed, up, down };
 }

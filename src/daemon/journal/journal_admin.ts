@@ -23,6 +23,11 @@ import { type DaemonContext, machineName } from "../daemon.ts";
 const CHECKPOINT_FILE = /^checkpoint-(\d{16})$/;
 
 type Checkpoint = { readonly index: number; readonly timeMs: number };
+type StoreFailure = {
+  readonly message: string;
+  readonly remedy: string;
+  readonly isDamage: boolean;
+};
 type Room = {
   readonly freeBytes: number;
   readonly usedBytes: number;
@@ -34,6 +39,7 @@ export class JournalCondition {
   #promisedIndex: number | null = null;
   #isReadOnly = false;
   #repairCount = 0;
+  #storeFailure: StoreFailure | null = null;
   #checkpoint: Checkpoint | null = null;
   readonly #wallMs: () => number;
 
@@ -52,6 +58,11 @@ export class JournalCondition {
 
   get isReadOnly(): boolean {
     return this.#isReadOnly;
+  }
+
+  /** Why this master cannot use a shared journal; null while it can. */
+  get storeFailure(): StoreFailure | null {
+    return this.#storeFailure;
   }
 
   /** Number of repairs since this process began. */
@@ -75,6 +86,15 @@ export class JournalCondition {
       case "checkpointMade":
       case "checkpointInstalled":
         this.#checkpoint = { index: event.index, timeMs: this.#wallMs() };
+        break;
+      case "storeTrouble":
+      case "sharedJournalDamaged": {
+        const { kind, message, remedy } = event;
+        this.#storeFailure = { message, remedy, isDamage: kind === "sharedJournalDamaged" };
+        break;
+      }
+      case "storeWorksAgain":
+        this.#storeFailure = null;
         break;
       case "readOnly":
         this.#isReadOnly = true;
@@ -125,7 +145,7 @@ export type MasterJournalOptions = {
   readonly journal: JournalSystem<unknown>;
   /**
    * Whether the journal is on a store that the masters share. Then it uses no disk of this machine,
-   * and has no members to add or remove.
+   * and has no members to add.
    */
   readonly isShared: boolean;
   readonly condition: JournalCondition;
@@ -157,15 +177,22 @@ export class MasterJournal implements JournalPort {
     return this.#room;
   }
 
+  /** A shared store tells no capacity, so it counts as empty until it refuses writes. */
+  get freePercent(): number {
+    const { freeBytes, totalBytes } = this.#room;
+    if (totalBytes > 0) return (100 * freeBytes) / totalBytes;
+    return this.#options.condition.isReadOnly ? 0 : 100;
+  }
+
   /** Checks the disk regularly, and logs a warning when there is little space. */
   watch(): void {
     if (this.#options.isShared) return;
     const { live, world, telemetry } = this.#options.context;
     const look = async (): Promise<void> => {
       if (await this.#look()) {
-        const { freeBytes, totalBytes } = this.#room;
+        const { freeBytes } = this.#room;
         const threshold = live.get(MasterKeys.journalSpaceThreshold);
-        const freePercent = totalBytes === 0 ? 100 : Math.floor((100 * freeBytes) / totalBytes);
+        const freePercent = Math.floor(this.freePercent);
         if (freePercent < threshold)
           telemetry.logger.log("warn", "journal", "journalSpaceLow", {
             folder: this.#folder,
@@ -213,6 +240,7 @@ export class MasterJournal implements JournalPort {
       isLeader: member.isLeader,
       isVoter: member.standing === "voter",
       isAvailable: member.isAvailable,
+      trouble: member.trouble,
     }));
   }
 
@@ -235,6 +263,7 @@ export class MasterJournal implements JournalPort {
         isLeader: member.isLeader,
         isAvailable: member.isAvailable,
         matchIndex: member.matchIndex ?? undefined,
+        trouble: member.trouble,
       })),
       checkpointIndex: checkpoint?.index,
       checkpointTimeMs: checkpoint?.timeMs,
@@ -247,6 +276,7 @@ export class MasterJournal implements JournalPort {
       syncP99Us: p99Us(status.flushes),
       lagP99Us: p99Us(status.lags),
       configurationDigest: this.#configurationDigest,
+      isShared: this.#options.isShared,
     };
   }
 
@@ -269,8 +299,8 @@ export class MasterJournal implements JournalPort {
    * milliseconds and removes it; otherwise the others would have to wait for an election.
    */
   async removeMember(address: string): Promise<void> {
-    this.#requireMembers();
-    const { journal } = this.#options;
+    const { journal, isShared } = this.#options;
+    if (isShared) return journal.removeMember(address);
     const { members } = journal.status();
     const [heir] = members
       .filter(({ standing, isSelf, isAvailable }) => standing === "voter" && !isSelf && isAvailable)
@@ -285,10 +315,10 @@ export class MasterJournal implements JournalPort {
     );
   }
 
-  /** Checks that a master is the next leader: ZooKeeper chooses the one that has waited longest. */
+  /** Checks that a master is the next leader: the current one that has waited longest. */
   #requireNext(address: string): void {
     if (!this.#options.isShared) return;
-    const next = this.members().find(({ isSelf }) => !isSelf);
+    const next = this.members().find(({ isSelf, trouble }) => !isSelf && trouble === undefined);
     if (next === undefined || next.address === address) return;
     throw new RockpoolError(
       "FAILED_PRECONDITION",

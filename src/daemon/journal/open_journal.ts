@@ -115,6 +115,7 @@ const ELECTION_LEVELS = {
   zookeeperSessionEnded: "warn",
   deposed: "warn",
   electionFailing: "warn",
+  rosterRefused: "warn",
 } as const;
 
 function electorOf(

@@ -168,10 +168,9 @@ export class MasterHealth {
       lostFileCount: census.lostFileCount,
       liveWorkerCount: workers.filter(({ state }) => state === "live").length,
       lostWorkers: workers.filter(({ state }) => state === "lost").map(({ rpc }) => rpc),
+      journalFailure: this.#parts.condition.storeFailure,
       // Only the leader hears from all masters.
-      lostMasters: members
-        .filter(({ isAvailable }) => isServing && !isAvailable)
-        .map(({ rpc }) => rpc),
+      masters: isServing ? members : [],
     });
     return {
       problems,

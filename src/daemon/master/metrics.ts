@@ -92,10 +92,18 @@ function clusterGauges({ parts, watch, rootSpace }: Parts): readonly Value[] {
     ],
     [
       "Rockpool.LostMasters",
-      "Masters that do not answer the leader; 0 on a standby",
+      "Masters that are down, or cut off from the leader or the journal; 0 on a standby",
       () =>
         parts.isServing()
           ? journal.status().members.filter(({ isAvailable }) => !isAvailable).length
+          : 0,
+    ],
+    [
+      "Rockpool.LaggingMasters",
+      "Masters that are behind a shared journal; 0 on a standby",
+      () =>
+        parts.isServing()
+          ? journal.status().members.filter(({ trouble }) => trouble === "behind").length
           : 0,
     ],
     ["Cluster.CacheHitRate", "Share of the bytes read that was cached", hitRate],
@@ -194,11 +202,7 @@ function journalGauges({ parts }: Parts): readonly Value[] {
       () => Math.max(0, status().appliedIndex - (admin.checkpointSeen?.index ?? 0)),
     ],
     ["Master.JournalFreeBytes", "Room on the journal's disk", () => admin.roomSeen.freeBytes],
-    [
-      "Master.JournalFreePercent",
-      "The same of all of it, in per cent",
-      () => (100 * admin.roomSeen.freeBytes) / Math.max(1, admin.roomSeen.totalBytes),
-    ],
+    ["Master.JournalFreePercent", "The same of all of it, in per cent", () => admin.freePercent],
     [
       "Rockpool.JournalApplyLag",
       "Committed entries that are not applied yet",
@@ -212,7 +216,7 @@ function journalGauges({ parts }: Parts): readonly Value[] {
     [
       "Rockpool.JournalDamaged",
       "1 while part of the journal is damaged and not restored yet",
-      () => Number(condition.promisedIndex !== null),
+      () => Number(condition.promisedIndex !== null || condition.storeFailure?.isDamage === true),
     ],
   ];
 }

@@ -340,7 +340,11 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
     proposer: new Proposer(journal, state, world.clock),
     timers: world.timers,
     doAllKnow: (newest) =>
-      reported.reports.doAllKnow(newest, reported.address, journal.status().members.length - 1),
+      reported.reports.doAllKnow(
+        newest,
+        reported.address,
+        journal.status().members.filter(({ trouble }) => trouble !== "lost").length - 1,
+      ),
     onEvent: telemetry.listen<RulesEvent>("rules", { olderBuild: "error" }),
   });
   reported.reports.onMaster((address, known) => rules.heardFrom(address, known));

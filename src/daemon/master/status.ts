@@ -94,9 +94,9 @@ export class MasterStatusPage {
   group(): MasterGroup {
     const { view } = this.#parts.state;
     const { term, members } = this.#parts.journal.status();
-    const masters = members.flatMap(({ address, isSelf }) => {
+    const masters = members.flatMap(({ address, isSelf, trouble }) => {
       const rpc = parseHostPort(this.#portsOf(address).rpc);
-      return rpc === null ? [] : [{ ...rpc, isSelf }];
+      return rpc === null || trouble === "lost" ? [] : [{ ...rpc, isSelf }];
     });
     const clusterId = view.isInitialized() ? view.state().clusterId : "";
     return { term, clusterId, masters, timeMs: this.#context.world.clock.wallMs() };
@@ -120,7 +120,7 @@ export class MasterStatusPage {
   }
 
   #member(member: JournalMember, journal: JournalStatus): MemberStatus {
-    const { address, isSelf, isLeader, isAvailable, matchIndex, standing } = member;
+    const { address, isSelf, isLeader, isAvailable, trouble, matchIndex, standing } = member;
     const lagOnLeader = matchIndex === null ? null : Math.max(0, journal.lastIndex - matchIndex);
     return {
       ...this.#portsOf(address),
@@ -129,6 +129,7 @@ export class MasterStatusPage {
       isLeader,
       isVoter: standing === "voter",
       isAvailable,
+      ...(trouble !== undefined && { trouble }),
       matchIndex: isSelf ? journal.lastIndex : matchIndex,
       lagEntries: isSelf ? journal.lastIndex - journal.appliedIndex : lagOnLeader,
     };

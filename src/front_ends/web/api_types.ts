@@ -22,6 +22,8 @@ export type MemberStatus = {
   /** False for a learner, which becomes a voter once it has caught up. */
   readonly isVoter: boolean;
   readonly isAvailable: boolean;
+  /** Why it cannot take over a shared journal. */
+  readonly trouble?: "starting" | "behind" | "cutOff" | "lost";
   /** The last entry that it is known to have; null when unknown here. */
   readonly matchIndex: number | null;
   /** Number of entries by which it lags behind the leader; null when unknown here. */

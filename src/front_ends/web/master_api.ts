@@ -3,8 +3,8 @@
  * UI, and short answers for scripts.
  *
  * `/healthz` returns 200 while the process works, that is for a serving leader and for a standby
- * that hears a leader; otherwise 503. A standby answers questions about itself, and names the
- * leader for all others.
+ * that knows a leader and can read the journal; otherwise 503. A standby answers questions about
+ * itself, and names the leader for all others.
  * @module
  */
 
@@ -68,7 +68,8 @@ export function masterCanServe(
 
 function health(status: MasterStatus): WebReply {
   const { role, isServing, term, leader } = status;
-  const isFit = masterCanServe(status);
+  const trouble = status.members.find(({ isSelf }) => isSelf)?.trouble;
+  const isFit = masterCanServe(status) && trouble !== "cutOff";
   // Anybody may ask, so this tells no more than the metrics.
   const degradedWorkers = status.workers
     .flatMap(({ rpc, fault }) => (fault === undefined ? [] : `${rpc}: ${FAULT_NAMES[fault.cause]}`))
@@ -79,6 +80,7 @@ function health(status: MasterStatus): WebReply {
     isServing,
     term,
     leader: leader?.rpc ?? null,
+    ...(trouble !== undefined && { journal: trouble }),
     ...(degradedWorkers.length > 0 && { degradedWorkers }),
   };
   return json(body, isFit ? 200 : 503);

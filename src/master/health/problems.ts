@@ -12,10 +12,17 @@ import type { SkewedMaster } from "./cluster_clock.ts";
 const BACKLOG_AGE_MAX_MS = 600_000;
 const FILES_SHOWN_MAX = 5;
 const SEE_CHANGES = "`fsadmin report changes` lists them, with the reasons";
+const SEE_LOGS = "See their logs, and start them again";
 const WORKER_REMEDIES = {
   link: "Check that host's link speed, packet loss and CPU",
   store: "Check that host's route, firewall and credentials",
   disk: "Free, remount or replace that disk",
+};
+
+type MasterCondition = {
+  readonly rpc: string;
+  readonly isAvailable: boolean;
+  readonly trouble?: string;
 };
 
 export type ClusterCondition = {
@@ -31,7 +38,9 @@ export type ClusterCondition = {
   readonly degradedWorkers?: readonly DegradedWorker[];
   /** Addresses. */
   readonly lostWorkers: readonly string[];
-  readonly lostMasters: readonly string[];
+  readonly masters: readonly MasterCondition[];
+  /** Why this master cannot use a shared journal. */
+  readonly journalFailure?: { readonly message: string; readonly remedy: string } | null;
   readonly journalWarnings: readonly string[];
   readonly skewedMasters?: readonly SkewedMaster[];
 };
@@ -86,18 +95,34 @@ function* dataProblems({
     yield warning(`Changes that under stores have not made: ${failedChangeCount}`, SEE_CHANGES);
 }
 
-function* processProblems({
-  liveWorkerCount,
-  lostWorkers,
-  lostMasters,
-  journalWarnings,
-}: ClusterCondition) {
-  const remedy = "See their logs, and start them again";
+function* masterProblems({ masters, journalWarnings, journalFailure = null }: ClusterCondition) {
   for (const text of journalWarnings) yield error(text, "Check the disk of this master");
+  if (journalFailure !== null)
+    yield error(
+      `This master cannot use the journal: ${journalFailure.message}`,
+      journalFailure.remedy || "Check the journal's store",
+    );
+  for (const { rpc, trouble } of masters) {
+    if (trouble === "cutOff")
+      yield warning(
+        `Master ${rpc} cannot read the journal, so it cannot take over`,
+        "Its log says why; check its route and credentials to the journal's store",
+      );
+    if (trouble === "behind")
+      yield warning(
+        `Master ${rpc} is behind the journal, so it cannot take over yet`,
+        "If `fsadmin report raft` shows no progress, check its link to the journal's store",
+      );
+  }
+  const lost = masters.filter(({ isAvailable, trouble }) => !isAvailable && trouble !== "cutOff");
+  if (lost.length > 0)
+    yield warning(`Lost masters: ${lost.map(({ rpc }) => rpc).join(", ")}`, SEE_LOGS);
+}
+
+function* workerProblems({ liveWorkerCount, lostWorkers }: ClusterCondition) {
   if (liveWorkerCount === 0)
     yield error("No worker is live", "Start one: reads and writes need it");
-  if (lostWorkers.length > 0) yield warning(`Lost workers: ${lostWorkers.join(", ")}`, remedy);
-  if (lostMasters.length > 0) yield warning(`Lost masters: ${lostMasters.join(", ")}`, remedy);
+  if (lostWorkers.length > 0) yield warning(`Lost workers: ${lostWorkers.join(", ")}`, SEE_LOGS);
 }
 
 function workerProblem({ worker, cause, text, isEjected }: DegradedWorker): Problem {
@@ -119,7 +144,8 @@ export function problemsOf(condition: ClusterCondition): readonly Problem[] {
     ...(condition.degradedWorkers ?? []).map(workerProblem),
     ...condition.stores.flatMap((store) => [...storeProblems(store)]),
     ...dataProblems(condition),
-    ...processProblems(condition),
+    ...workerProblems(condition),
+    ...masterProblems(condition),
     ...(condition.skewedMasters ?? []).map(clockProblem),
   ].sort((one, other) => Number(other.severity === "error") - Number(one.severity === "error"));
 }

@@ -71,6 +71,11 @@ function requireHeir(member: QuorumMember): void {
       "It becomes a voter when it has caught up: see `fsadmin report raft`",
     );
   if (!member.isAvailable) throw refuse(`${address} is not available`, "Start that master first");
+  if (member.trouble !== undefined)
+    throw refuse(
+      `${address} has not caught up`,
+      "Wait until `fsadmin report raft` shows it following",
+    );
 }
 
 class Transfers {

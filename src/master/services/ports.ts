@@ -46,6 +46,8 @@ export type QuorumMember = {
   readonly isLeader: boolean;
   readonly isVoter: boolean;
   readonly isAvailable: boolean;
+  /** Why it cannot take over a shared journal. */
+  readonly trouble?: string | undefined;
 };
 
 /** Operations on the journal for administrators. */

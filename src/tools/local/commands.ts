@@ -11,6 +11,7 @@ import { parseArgs } from "node:util";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { dialTls, SecurityKeys } from "../../base/conf/security_keys.ts";
 import { JournalAdminClient } from "../../client/admin/journal_admin.ts";
+import { isShared } from "../../client/admin/master_group.ts";
 import { CERTIFICATE_FILE } from "../../network/tls/certificates.ts";
 import type { StoreFindings } from "../../ufs/configured/store_diagnosis.ts";
 import { prepareStop } from "../processes/planned_stop.ts";
@@ -323,11 +324,13 @@ async function restartRolling(
   const quiet = { ...context, say: () => {} };
   const admin = adminOf(cluster, nodes);
   try {
+    const { answers } = await admin.look();
+    const isSharedJournal = answers.some(({ report }) => report !== null && isShared(report));
     await rollingRestart({
       admin,
       masters: nodes.map((node) => ({
         name: `master ${node.number}`,
-        address: `${HOST}:${node.journalPort}`,
+        address: `${HOST}:${isSharedJournal ? node.rpcPort : node.journalPort}`,
         async restart() {
           await stopNodes(cluster, [node]);
           await startOne(cluster, node, quiet);

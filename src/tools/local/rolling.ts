@@ -10,17 +10,14 @@
 
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { poll, sleep } from "../../base/world/waiting.ts";
-import {
-  type JournalAdminClient,
-  type JournalView,
-  remainingVoters,
-} from "../../client/admin/journal_admin.ts";
+import type { JournalAdminClient, JournalView } from "../../client/admin/journal_admin.ts";
+import { heirOf, isReady, remainingVoters } from "../../client/admin/master_group.ts";
 import type { RaftReport } from "../../network/proto/gen/rockpool_internal.ts";
 
 export type RollingMaster = {
   /** Name for messages: its host, or "master 2". */
   readonly name: string;
-  /** host:port of the master's journal. */
+  /** host:port as a member: of its journal, or with a shared journal of its RPC port. */
   readonly address: string;
   /**
    * Stops and starts the master; resolves when it is healthy.
@@ -118,7 +115,7 @@ class Rolling {
       if (goal === null) lacked = Math.max(0, leader.commitIndex - own.lastIndex);
       goal ??= leader.commitIndex;
       const isMember = leader.members.some(
-        (member) => member.address === address && member.isVoter && member.isAvailable,
+        (member) => member.address === address && isReady(member),
       );
       return isMember && own.appliedIndex >= goal && own.promisedIndex === undefined;
     };
@@ -182,15 +179,6 @@ class Rolling {
   }
 }
 
-/** The available voter with the newest log. */
-function heirOf(leader: RaftReport): string | null {
-  const others = leader.members.filter(
-    ({ address, isVoter, isAvailable }) => isVoter && isAvailable && address !== leader.address,
-  );
-  const [heir] = others.sort((a, b) => (b.matchIndex ?? 0) - (a.matchIndex ?? 0));
-  return heir?.address ?? null;
-}
-
 function requireSameMembers({ members }: RaftReport, masters: readonly RollingMaster[]): void {
   const voters = members.filter(({ isVoter }) => isVoter).map(({ address }) => address);
   const listed = masters.map(({ address }) => address);
@@ -218,7 +206,11 @@ function requireSameMembers({ members }: RaftReport, masters: readonly RollingMa
 function requireAllUp({ answers }: JournalView, leader: RaftReport): void {
   const down = leader.members.filter(({ isVoter, isAvailable }) => isVoter && !isAvailable);
   if (down.length === 0) return;
-  const names = down.map(({ address }) => address).join(", ");
+  const names = down
+    .map(({ address, trouble }) =>
+      trouble === "cutOff" ? `${address} (cut off from the journal)` : address,
+    )
+    .join(", ");
   const silent = answers.flatMap((one) => (one.report === null ? [`${one.rpc}: ${one.why}`] : []));
   throw new RockpoolError(
     "FAILED_PRECONDITION",
@@ -229,7 +221,7 @@ function requireAllUp({ answers }: JournalView, leader: RaftReport): void {
 }
 
 function requireQuorumWithout(leader: RaftReport, { name, address }: RollingMaster): void {
-  const { isQuorum, needed, up, down } = remainingVoters(leader.members, address);
+  const { isQuorum, needed, up, down } = remainingVoters(leader, address);
   if (isQuorum) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",

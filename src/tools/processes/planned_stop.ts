@@ -1,6 +1,6 @@
 /**
  * Prepares the stop of a master: transfers leadership to another one, and refuses a stop that would
- * leave no quorum.
+ * leave no quorum. Masters with a shared journal have no quorum to keep.
  *
  * A master that does not answer is stopped without preparation, since no client depends on it. So
  * is a master of a cluster without a leader, which has no quorum to lose.
@@ -9,7 +9,8 @@
 
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { poll } from "../../base/world/waiting.ts";
-import { type JournalAdminClient, remainingVoters } from "../../client/admin/journal_admin.ts";
+import type { JournalAdminClient } from "../../client/admin/journal_admin.ts";
+import { heirOf, isShared, remainingVoters } from "../../client/admin/master_group.ts";
 import type { RaftReport } from "../../network/proto/gen/rockpool_internal.ts";
 
 export type PlannedStop = {
@@ -25,7 +26,7 @@ export type PlannedStop = {
 const LEADER_WAIT = { timeoutMs: 3000, everyMs: 100 };
 
 function requireQuorum(leader: RaftReport, address: string): void {
-  const { isQuorum, needed, up, down } = remainingVoters(leader.members, address);
+  const { isQuorum, needed, up, down } = remainingVoters(leader, address);
   if (isQuorum) return;
   const voters = leader.members.filter(({ isVoter }) => isVoter).length;
   const who =
@@ -35,16 +36,6 @@ function requireQuorum(leader: RaftReport, address: string): void {
     `Without ${address} only ${up} of ${voters} voters would be up and ${needed} are needed${who}`,
     "Start those first, or add --force: nothing is lost then, but nobody is served until a majority is up again",
   );
-}
-
-/** The available voter with the newest log. */
-function heirOf(leader: RaftReport): string | null {
-  const [heir] = leader.members
-    .filter(
-      ({ isVoter, isAvailable, address }) => isVoter && isAvailable && address !== leader.address,
-    )
-    .sort((a, b) => (b.matchIndex ?? 0) - (a.matchIndex ?? 0));
-  return heir?.address ?? null;
 }
 
 /**
@@ -57,7 +48,7 @@ export async function prepareStop(stop: PlannedStop): Promise<void> {
   const leader = await poll(async () => (await stop.admin.look()).leader, LEADER_WAIT);
   if (leader === null) return;
   const { address } = self.report;
-  if (!stop.isForced) requireQuorum(leader, address);
+  if (!stop.isForced && !isShared(leader)) requireQuorum(leader, address);
   if (leader.address !== address) return;
   const heir = heirOf(leader);
   if (heir === null) return;

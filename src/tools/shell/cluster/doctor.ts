@@ -41,7 +41,7 @@ function linesOf(found: Inconsistency, nodes: readonly NodeConfiguration[]): str
   ];
 }
 
-/** Masters that the leader lists, and that a process's configuration does not contain. */
+/** Masters that the leader lists, and that a process without ZooKeeper does not know. */
 function unknownMasters(nodes: readonly NodeConfiguration[]): string[] {
   const hostsOf = ({ properties }: NodeConfiguration) => {
     const text =
@@ -55,6 +55,8 @@ function unknownMasters(nodes: readonly NodeConfiguration[]): string[] {
   if (leader === undefined) return [];
   const masters = [...hostsOf(leader)].filter((host) => host !== "");
   return others.flatMap((node) => {
+    if (/^true$/i.test(node.properties.get(MasterKeys.zookeeperEnabled.key)?.value ?? ""))
+      return [];
     const known = hostsOf(node);
     const missing = masters.filter((host) => !known.has(host));
     if (missing.length === 0) return [];

@@ -11,6 +11,7 @@
 
 import { formatSize } from "../../../base/common/units.ts";
 import type { JournalView, MasterAnswer } from "../../../client/admin/journal_admin.ts";
+import { isReady, isShared, neededCount } from "../../../client/admin/master_group.ts";
 import type { RaftMember, RaftReport } from "../../../network/proto/gen/rockpool_internal.ts";
 
 const HEADER = [
@@ -35,6 +36,9 @@ function stateOf(member: RaftMember | undefined, report: RaftReport | null): str
   if (report.restoreProgress !== undefined) return "restoring";
   if (report.isReadOnly) return "READ_ONLY(disk)";
   if (report.promisedIndex !== undefined) return `repairing to ${report.promisedIndex}`;
+  if (member?.trouble === "cutOff") return "cannot read";
+  if (member?.trouble === "starting" || member?.trouble === "behind") return "catching up";
+  if (report.role === "candidate" && isShared(report)) return "taking over";
   return report.isServing ? "serves" : report.role === "follower" ? "follows" : "no quorum";
 }
 
@@ -51,7 +55,8 @@ function ageText(ageMs: number): string {
 }
 
 function diskOf({ diskFreeBytes, diskTotalBytes }: RaftReport): string {
-  const percent = diskTotalBytes === 0 ? 0 : Math.floor((100 * diskFreeBytes) / diskTotalBytes);
+  if (diskTotalBytes === 0) return "-";
+  const percent = Math.floor((100 * diskFreeBytes) / diskTotalBytes);
   return `${formatSize(diskFreeBytes)} (${percent}%)`;
 }
 
@@ -122,13 +127,16 @@ function verdict({ leader, members, answers }: JournalView): string {
   const up = voters.filter((voter) =>
     answers.some(({ report }) => report?.address === voter.address),
   );
-  const needed = Math.floor(voters.length / 2) + 1;
   if (leader !== null) {
-    const down = voters.filter(({ isAvailable }) => !isAvailable).map(({ address }) => address);
+    const needed = neededCount(leader, voters.length);
+    const down = voters.filter((voter) => !isReady(voter)).map(({ address }) => address);
     if (down.length === 0) return "";
     const spare = voters.length - down.length - needed;
     return `${voters.length - down.length} of ${voters.length} voters are up (${down.join(", ")} not): ${spare} more may be lost`;
   }
+  if (answers.some(({ report }) => report !== null && isShared(report)))
+    return "Nobody leads: check ZooKeeper and the journal's store; the logs of the masters say which fails";
+  const needed = Math.floor(voters.length / 2) + 1;
   const hurt = answers.flatMap(({ report }) =>
     report?.promisedIndex === undefined
       ? []
@@ -196,6 +204,7 @@ export function raftJson(view: JournalView) {
       address: member.address,
       standing: member.isVoter ? "voter" : "learner",
       isAvailable: member.isAvailable,
+      ...(member.trouble !== undefined && { trouble: member.trouble }),
     })),
     masters: answers.map((one) =>
       one.report === null

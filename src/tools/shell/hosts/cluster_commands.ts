@@ -9,8 +9,12 @@
 
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { journalMembership } from "../../../base/conf/cluster.ts";
-import { formatHostPort } from "../../../base/conf/key_spec.ts";
+import { CommonKeys } from "../../../base/conf/common_keys.ts";
+import type { Configuration } from "../../../base/conf/configuration.ts";
+import { formatHostPort, type HostPort } from "../../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../../base/conf/master_keys.ts";
+import { hasSharedJournal } from "../../../base/conf/shared_journal.ts";
+import { ownHost } from "../../../base/world/addresses.ts";
 import { mapLimited } from "../../../base/world/concurrency.ts";
 import { configurationDigest } from "../../launch/configuration_digest.ts";
 import { failureLines, type HostOutcome, runOnHosts, summaryLine } from "../../launch/group.ts";
@@ -150,7 +154,7 @@ export async function monitorHosts(
 
 /** The output of `process monitor master --json` on a master's host. */
 type MasterFacts = {
-  /** host:port of the master's journal, according to its files. */
+  /** host:port of the master as a member of its journal, according to its files. */
   readonly journal: string;
   /** Digest of the current configuration files. */
   readonly configurationDigest: string;
@@ -168,14 +172,24 @@ async function localNames(names: readonly string[]): Promise<ReadonlySet<string>
   return new Set(names.filter((_, at) => isLocal[at]));
 }
 
+/** Masters with a shared journal are known by their RPC addresses. */
+async function memberAddress(configuration: Configuration): Promise<HostPort> {
+  if (hasSharedJournal(configuration)) {
+    const host =
+      configuration.get(MasterKeys.hostname) ??
+      ownHost(configuration.get(CommonKeys.ipAddressUsed));
+    return { host, port: configuration.get(MasterKeys.rpcPort) };
+  }
+  const members = configuration.get(MasterKeys.journalAddresses) ?? [];
+  const local = await localNames(members.map(({ host }) => host));
+  return journalMembership(configuration, (host) => local.has(host)).self;
+}
+
 export async function describeMaster(session: Session): Promise<number> {
   const daemon = new HostDaemon(session, "master");
   const { configuration } = daemon;
-  const members = configuration.get(MasterKeys.journalAddresses) ?? [];
-  const local = await localNames(members.map(({ host }) => host));
-  const { self } = journalMembership(configuration, (host) => local.has(host));
   const facts: MasterFacts = {
-    journal: formatHostPort(self),
+    journal: formatHostPort(await memberAddress(configuration)),
     configurationDigest: configurationDigest(configuration),
     isRunning: daemon.running() !== null,
   };
