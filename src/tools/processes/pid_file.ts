@@ -6,6 +6,7 @@
  * @module
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { isDiskFull } from "../../base/world/full_disk.ts";
 import { type ProcessIdentity, readProcess } from "./process_table.ts";
 
 export class PidFile {
@@ -28,8 +29,17 @@ export class PidFile {
     const found = pid === undefined ? null : readProcess(pid);
     if (found === null) return;
     const temporary = `${this.path}.${process.pid}.tmp`;
-    writeFileSync(temporary, `${pid} ${found.startTicks}\n`);
-    renameSync(temporary, this.path);
+    const text = `${pid} ${found.startTicks}\n`;
+    try {
+      writeFileSync(temporary, text);
+      renameSync(temporary, this.path);
+    } catch (error) {
+      rmSync(temporary, { force: true });
+      const before = this.noted();
+      if (!isDiskFull(error) || before === "") throw error;
+      // Pid files lie beside the logs. One write in place needs no space on their disk.
+      writeFileSync(this.path, text.padEnd(before.length), { flag: "r+" });
+    }
   }
 
   /** Removes the file, unless another start has written a new one meanwhile. */

@@ -30,7 +30,11 @@ export class Recovery {
     folder.setSuccessor(mainScript);
     folder.note("server", process.pid);
     const pidFile = process.env[PID_FILE_VARIABLE];
-    if (pidFile !== undefined) new PidFile(pidFile).note(process.pid);
+    try {
+      if (pidFile !== undefined) new PidFile(pidFile).note(process.pid);
+    } catch (error) {
+      this.#onFailure(error); // only commands need this file, which is on the disk of the logs
+    }
     return folder.device === null ? null : readStateLog(folder.log);
   }
 
