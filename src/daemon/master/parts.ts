@@ -244,7 +244,7 @@ function createBlocks(
     onEvent(event) {
       tellOfBlocks(event);
       if (event.kind === "workerRegistered") health.reset(event.workerId);
-      if (event.kind === "workerLost") late.copies?.workerLost();
+      if (event.kind === "workerLost" || event.kind === "workerReplaced") late.copies?.workerLost();
     },
   });
 }

@@ -61,7 +61,7 @@ export type BlockMasterEvent =
       readonly blockCount: number;
     }
   | {
-      readonly kind: "workerForgotten";
+      readonly kind: "workerForgotten" | "workerReplaced";
       readonly workerId: WorkerId;
       readonly address: WorkerNetAddress;
     }
@@ -262,6 +262,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
     if (now < this.#expireAtMs) return;
     this.#expireAtMs = now + EXPIRE_EVERY_MS;
     for (const [id, { untilMs }] of this.#stopped) if (now >= untilMs) this.#forgetStopped(id);
+    for (const worker of this.#registry.removeReplaced()) this.#forgetReplaced(worker);
     const { lost, forgotten } = this.#registry.expire();
     for (const { id: workerId, address } of lost) {
       const holding = this.#holdings.get(workerId);
@@ -277,6 +278,14 @@ class BlockMasterOfReports implements SoftBlockMaster {
     for (const { id: workerId, address } of forgotten) {
       this.#onEvent({ kind: "workerForgotten", workerId, address });
     }
+  }
+
+  #forgetReplaced({ id: workerId, address }: Worker): void {
+    const [open, holding] = [this.#open.get(workerId), this.#holdings.get(workerId)];
+    if (open !== undefined) this.#abandon(open);
+    if (holding !== undefined) this.#drop(holding);
+    this.#holdings.delete(workerId);
+    this.#onEvent({ kind: "workerReplaced", workerId, address });
   }
 
   *blocksOf(workerId: WorkerId): Iterable<readonly BlockId[]> {

@@ -11,6 +11,9 @@
  *
  * Long before that it is *silent*: it has missed three heartbeats while other workers were heard.
  * That only keeps clients away from it.
+ *
+ * A silent or lost worker is *replaced*, and forgotten at once, if it has not been heard since
+ * another one registered with its disks, as their placement id shows. Live clones are both heard.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -55,6 +58,7 @@ export type Worker = {
   lastContactMs: number;
   /** Monotonic clock. */
   heardAtMs: number;
+  registeredAtMs: number;
   suspectedAtMs: number | null;
   heartbeatIntervalMs: number;
 };
@@ -129,6 +133,7 @@ export class WorkerRegistry {
       registeredMs: 0,
       lastContactMs: this.#clock.wallMs(),
       heardAtMs: this.#clock.monotonicMs(),
+      registeredAtMs: 0,
       suspectedAtMs: null,
       heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS,
     });
@@ -159,6 +164,7 @@ export class WorkerRegistry {
     worker.heartbeatIntervalMs = Math.max(HEARTBEAT_INTERVAL_MS, facts.heartbeatIntervalMs ?? 0);
     worker.build = { buildVersion, buildRevision, vcpuCount };
     worker.registeredMs = this.#clock.wallMs();
+    worker.registeredAtMs = this.#clock.monotonicMs();
     this.heard(worker);
   }
 
@@ -199,6 +205,22 @@ export class WorkerRegistry {
         usedBytes: bytesOf(usedBytes, alias) ?? before?.usedBytes ?? 0,
       };
     });
+  }
+
+  /** Removes the workers that have returned under another address. @returns them */
+  removeReplaced(): readonly Worker[] {
+    const all = [...this.#workers.values()];
+    const gone = all.filter((worker) => worker.state === "lost" || this.isSilent(worker));
+    if (gone.length === 0) return [];
+    const newestMs = new Map<bigint | undefined, number>();
+    for (const { state, placementId, registeredAtMs } of all)
+      if (state === "live" && placementId !== undefined)
+        newestMs.set(placementId, Math.max(registeredAtMs, newestMs.get(placementId) ?? 0));
+    const replaced = gone.filter(
+      ({ placementId, heardAtMs }) => heardAtMs < (newestMs.get(placementId) ?? 0),
+    );
+    for (const worker of replaced) this.left(worker);
+    return replaced;
   }
 
   /** Moves workers that were silent too long to the next state. Must be called regularly. */

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  A,
+  address,
+  CONFIRM_MS,
+  FACTS,
+  hostsOf,
+  inMemory,
+  Scene,
+  TIMEOUT_MS,
+} from "./block_master_fixture.ts";
+
+/** Registers a worker whose disk has the block A. */
+function withDisk({ master }: Scene, host: string, placementId = 7n) {
+  const id = master.workerIdOf(address(host));
+  const registration = master.beginRegistration(id, { ...FACTS, placementId });
+  registration.addBlocks([inMemory(A)]);
+  registration.finish();
+  return id;
+}
+
+const listed = ({ master }: Scene) =>
+  master.workers().map(({ address, isLive }) => `${address.host} ${isLive ? "live" : "lost"}`);
+
+for (const [when, downMs] of [
+  ["at once", 500],
+  ["after it was lost", TIMEOUT_MS + 2 * CONFIRM_MS],
+] as const)
+  test(`a worker that returns ${when} with its disk under a new address replaces its entry`, () => {
+    const scene = new Scene();
+    scene.known(A);
+    withDisk(scene, "old");
+    scene.pass(downMs);
+    scene.pass(5000, withDisk(scene, "new"));
+    assert.deepEqual([listed(scene), hostsOf(scene.master, A)], [["new live"], ["new"]]);
+    assert.equal(scene.kinds().at(-1), "workerReplaced");
+  });
+
+test("workers with a cloned disk do not displace each other, even when one pauses or dies", () => {
+  const scene = new Scene();
+  scene.known(A);
+  const one = withDisk(scene, "one");
+  scene.pass(500);
+  const two = withDisk(scene, "two");
+  scene.pass(5000, one, two);
+  scene.pass(5000, two);
+  scene.pass(5000, one);
+  assert.deepEqual(listed(scene), ["one live", "two live"]);
+  scene.pass(TIMEOUT_MS, one);
+  assert.deepEqual(listed(scene), ["one live", "two lost"]);
+});
+
+test("a new worker with another disk replaces nobody", () => {
+  const scene = new Scene();
+  scene.known(A);
+  withDisk(scene, "old");
+  scene.pass(500);
+  scene.pass(TIMEOUT_MS + 2 * CONFIRM_MS, withDisk(scene, "new", 8n));
+  assert.deepEqual(listed(scene), ["new live", "old lost"]);
+});
