@@ -11,6 +11,7 @@
 
 import { posix } from "node:path";
 import { BoundedMap } from "../base/common/bounded_map.ts";
+import { decorated } from "../base/common/decorated.ts";
 import {
   isRockpoolError,
   messageOf,
@@ -146,17 +147,6 @@ class StoreMeter {
     this.#counts.StoreErrors++;
     this.#failure = reason.replaceAll(PROBED_NAME, "").slice(0, REASON_CHARS_MAX);
   }
-}
-
-/** The target with some members replaced. */
-function decorated<T extends object>(target: T, methods: Partial<T>): T {
-  return new Proxy(target, {
-    get(_, name) {
-      if (Object.hasOwn(methods, name)) return Reflect.get(methods, name);
-      const own: unknown = Reflect.get(target, name);
-      return typeof own === "function" ? own.bind(target) : own;
-    },
-  });
 }
 
 function meteredReader(reader: UfsReader, meter: StoreMeter): UfsReader {

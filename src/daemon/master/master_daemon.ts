@@ -26,6 +26,7 @@ import { type ClockEvent, ClockExchange } from "../../master/services/clock_exch
 import type { RpcServer } from "../../network/rpc/service.ts";
 import { journalFolders } from "../../tools/local/state_folders.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
+import { hidingJournal } from "../../ufs/hidden_journal.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
@@ -36,6 +37,7 @@ import {
   processUser,
   warnOfLoopback,
 } from "../daemon.ts";
+import { dropLoadedJournal, journalUris } from "../journal/journal_files.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { bindMetastore } from "../journal/metastore_owner.ts";
 import { journalPlace, startJournal } from "../journal/open_journal.ts";
@@ -178,9 +180,10 @@ class MasterDaemon implements Daemon {
     // If the system does not answer, the root gets a group with the user's name, so that the master
     // can start.
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
+    const hidden = await journalUris(configuration, owner);
     const storeMeters = new StoreMeters(
       world.clock,
-      (uri, properties) => stores.at(uri, properties),
+      hidingJournal((uri, properties) => stores.at(uri, properties), hidden),
       stores.sentCountOf,
     );
     const parts = createParts(this.#context, {
@@ -207,6 +210,10 @@ class MasterDaemon implements Daemon {
     });
     parts.namespace.ttl.onExpired(({ path }) => void objects.removed(path));
     followLeadership(parts, this.#context);
+    parts.journal.onLeadership(({ kind }) => {
+      if (kind === "gained")
+        void dropLoadedJournal(parts.state.view, parts.namespace.fileSystem, hidden);
+    });
     const page = new MasterStatusPage(this.#context, parts);
     const watch = new MasterObservers(this.#context, parts);
     this.#watch = watch;
