@@ -20,6 +20,7 @@ import { RateLimiter } from "../../master/services/rate_limiter.ts";
 import { WorkerMetrics } from "../../master/workers/worker_metrics.ts";
 import { type DaemonContext, processUser } from "../daemon.ts";
 import { MasterHealth } from "./health.ts";
+import { OrphanedUploads } from "./orphaned_uploads.ts";
 import type { MasterParts } from "./parts.ts";
 
 /** Workers retry a master at least every 3 s. */
@@ -61,7 +62,24 @@ export class MasterObservers {
       world,
       perSecond: () => context.live.get(MasterKeys.userCallsPerSecond),
     });
+    const { state, namespace, isServing } = parts;
+    const { fileSystem } = namespace;
+    const uploads = new OrphanedUploads({
+      view: state.view,
+      fileSystem,
+      isServing,
+      world,
+      onFailure: (message) =>
+        context.telemetry.logger.log("warn", "namespace", "backgroundFailed", {
+          what: "expire an abandoned upload",
+          message,
+        }),
+    });
+    state.onChanges(({ inodes }) => {
+      for (const inode of inodes.values()) uploads.notice(inode);
+    });
     this.census = new Census({
+      onDirectory: uploads.notice,
       rows: parts.store,
       hasPlace: (blockId) => parts.blocks.locationsOf(blockId).length > 0,
       version: () => this.#version(),

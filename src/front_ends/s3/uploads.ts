@@ -52,19 +52,16 @@ import {
 } from "./checksums/digests.ts";
 import { checkWrite, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
-import { HIDDEN } from "./names.ts";
 import { type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
 import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
+import { UPLOAD_ID, UPLOAD_PREFIX, UPLOAD_TTL_MS } from "./upload_names.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
 const KMS_ATTRIBUTE = "rockpool.s3.upload.kms";
 const OVER = "rockpool.s3.over";
 const TURN = "rockpool.s3.turn";
 const NO_TURN = Buffer.alloc(0);
-const PREFIX = `${HIDDEN}upload-`;
-const ID = /^[0-9a-f]{12}-[0-9a-f]{24}$/;
-const LIFE_MS = 7 * 24 * 3_600_000;
 const PART_BYTES_MIN = 5 * 1024 * 1024;
 const END_PAUSE_MS = 250;
 /** Looks at an upload that another completion is ending: 5 s of such pauses. */
@@ -134,9 +131,10 @@ const seenWith = ({ status: { path, id } }: Upload, turn: Buffer): SeenPath => (
 });
 
 function uploadOf(status: FileStatus): Upload | null {
-  const id = status.name.slice(PREFIX.length);
+  const id = status.name.slice(UPLOAD_PREFIX.length);
   const bytes = status.xattr.get(KMS_ATTRIBUTE) ?? status.xattr.get(ATTRIBUTE);
-  if (!status.name.startsWith(PREFIX) || !ID.test(id) || bytes === undefined) return null;
+  if (!status.name.startsWith(UPLOAD_PREFIX) || !UPLOAD_ID.test(id) || bytes === undefined)
+    return null;
   const found = JSON.parse(Buffer.from(bytes).toString("utf8")) as Readonly<
     Record<string, unknown>
   >;
@@ -156,7 +154,7 @@ function uploadOf(status: FileStatus): Upload | null {
 }
 
 /** Whether an upload may have or have had this id. */
-export const isUploadId = (text: string) => ID.test(text);
+export const isUploadId = (text: string) => UPLOAD_ID.test(text);
 
 const partName = (number: number) => String(number).padStart(5, "0");
 
@@ -190,10 +188,10 @@ export class Uploads {
       kms: usesKms(encryption) ? encryption : undefined,
     };
     try {
-      await this.#objects.files.createDirectory(`${root}/${PREFIX}${id}`, {
+      await this.#objects.files.createDirectory(`${root}/${UPLOAD_PREFIX}${id}`, {
         isRecursive: false,
         ...directoryMode(isPrivate),
-        ttlMs: LIFE_MS,
+        ttlMs: UPLOAD_TTL_MS,
         ttlAction: "DELETE",
         xattr: new Map([
           ...encodeAttributes({ ...attributes, uploadId: id }),
@@ -209,8 +207,11 @@ export class Uploads {
 
   /** @throws S3Error NoSuchBucket, NoSuchUpload */
   async get(bucket: string, key: string, id: string): Promise<Upload> {
-    if (ID.test(id)) {
-      const path = join((await this.#objects.layout(bucket)).directory(key), `${PREFIX}${id}`);
+    if (UPLOAD_ID.test(id)) {
+      const path = join(
+        (await this.#objects.layout(bucket)).directory(key),
+        `${UPLOAD_PREFIX}${id}`,
+      );
       const status = await orNull(this.#objects.files.getStatus(path));
       const upload = status && uploadOf(status);
       if (upload?.key === key) return upload;
@@ -224,8 +225,10 @@ export class Uploads {
     await this.#objects.bucket(bucket);
     const uploads: Upload[] = [];
     for (const path of (await this.#objects.layout(bucket)).directories)
-      for await (const status of this.#objects.files.listStatus(path, { startAfter: PREFIX })) {
-        if (!status.name.startsWith(PREFIX)) break;
+      for await (const status of this.#objects.files.listStatus(path, {
+        startAfter: UPLOAD_PREFIX,
+      })) {
+        if (!status.name.startsWith(UPLOAD_PREFIX)) break;
         const upload = uploadOf(status);
         if (upload !== null) uploads.push(upload);
       }

@@ -16,7 +16,7 @@ import type { Clock, Timer, Timers } from "../../base/world/ports.ts";
 import { orTimeout, sleep, yieldToEvents } from "../../base/world/waiting.ts";
 import { storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
-import { type FileInode, inodeRow } from "../model/inode.ts";
+import { type FileInode, type Inode, inodeRow } from "../model/inode.ts";
 import { isHeld } from "../model/replication_index.ts";
 import { idKey, TABLE } from "../model/row_keys.ts";
 
@@ -75,6 +75,8 @@ export type CensusOptions = {
   /** Changes whenever a new census could have another result. */
   readonly version: () => string;
   readonly isServing: () => boolean;
+  /** Called with each directory. */
+  readonly onDirectory?: (directory: Inode) => void;
   /** How long workers take to register after the start. No block counts as lost before that. */
   readonly registrationMs?: number;
   readonly clock: Clock;
@@ -175,6 +177,7 @@ export class Census {
         if (isHeld(inode)) tally.pinnedCount += 1;
         if (inode.ttlMs >= 0) tally.ttlCount += 1;
         if (inode.kind === "file") this.#countFile(inode, tally);
+        else this.#options.onDirectory?.(inode);
         if (tally.blockCount - blocksBefore >= SLICE_BLOCKS) break;
       }
       if (last === null || this.#isStopped) break;
