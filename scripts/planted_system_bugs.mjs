@@ -101,7 +101,7 @@ export const PLANTED_BUGS = [
     seed: 1,
     file: "src/front_ends/fuse/files/open_file.ts",
     find: 'answering(draft.spill(), { NOT_FOUND: "ESTALE" })',
-    replace: "this.#commit({ isEarly: true })",
+    replace: 'this.#commit(draft, "all", "fullSpool")',
   },
   {
     name: "conflictPassesFsync",
@@ -319,7 +319,7 @@ export const PLANTED_BUGS = [
     fix: "ffaa2573",
     plot: "recovery",
     file: "src/front_ends/fuse/files/open_file.ts",
-    find: "row.creator !== null && !row.isRemoved",
+    find: 'draft === "volatile" && !row.isRemoved',
     replace: "false",
   },
   {

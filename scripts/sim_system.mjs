@@ -104,7 +104,7 @@ const SCALED = [
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
   ["src/front_ends/fuse/files/scratch.ts", "MEMORY_BYTES_MAX", 6000],
-  ["src/front_ends/fuse/files/write_buffer.ts", "PAGE_BYTES", 500],
+  ["src/front_ends/fuse/files/extents.ts", "PAGE_BYTES", 500],
   ["src/master/leader/durability/new_names.ts", "STEP_MS", 20],
   ["src/master/leader/durability/success_markers.ts", "OUTAGE_MAX_MS", 8000],
 ].map(([file, name, value]) => ({

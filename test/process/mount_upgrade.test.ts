@@ -72,4 +72,25 @@ function takeOverFrom(release: string): void {
     assert.deepEqual(await ended, [0, null]);
     for (const path of ["/new", "/rewritten"]) assert.equal(await text(path), "before after");
   });
+
+  test("refuses to take over while it could lose an open file", async () => {
+    const goBack = () =>
+      promisify(execFile)(process.execPath, [
+        buildRelease(release),
+        "fuse",
+        "restart",
+        logs(),
+        at("."),
+      ]);
+    const file = await mounted.open(at("/rewritten"), "w");
+    await file.write(Buffer.alloc(2 * 1024 * 1024));
+    await assert.rejects(goBack(), /this version can read/);
+    await file.close();
+    const log = await mounted.open(at("/new"), "r+");
+    await log.write("kept");
+    await goBack();
+    assert.equal(await runsThisBuild(), false);
+    await log.close();
+    assert.equal(await text("/new"), "keptre after");
+  });
 }

@@ -52,7 +52,7 @@ export const MountKeys = {
   }),
   retainsWriteThrough: keySpec("rockpool.mount.write.through.replica.enabled", BOOLEAN, "true", {
     scope: "CLIENT",
-    doc: "Workers keep all bytes of an open write-through, so that its program can go back to them, and the mount can restart",
+    doc: "An open write-through keeps a copy of its bytes, so that its program can go back to them, and the mount can restart",
   }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",

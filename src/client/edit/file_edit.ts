@@ -29,6 +29,8 @@ export type EditOptions = CallOptions & {
   readonly writeType?: WriteType;
   /** In place of the default. Negative: a file that is neither persisted nor queued stays so. */
   readonly persistWaitMs?: number;
+  /** New blocks get at least two replicas, if there are two workers. Default: false. */
+  readonly hasSpareReplica?: boolean;
   /** The edit fails with ABORTED unless the file has this `revision`. */
   readonly ifRevision?: number;
 };
@@ -52,6 +54,7 @@ export class FileEdit {
   readonly #writeType: WriteType;
   readonly #defaults: Defaults;
   readonly #persistWaitMs: number;
+  readonly #hasSpareReplica: boolean;
   #file: FileStatus;
   #ifRevision: number | undefined;
   #failures = 0;
@@ -70,6 +73,7 @@ export class FileEdit {
     this.#defaults = options.defaults;
     this.#persistWaitMs = options.persistWaitMs ?? options.defaults.persistWaitMs;
     this.#writeType = options.writeType ?? options.defaults.writeType;
+    this.#hasSpareReplica = options.hasSpareReplica === true;
     this.#ifRevision = options.ifRevision;
   }
 
@@ -113,12 +117,14 @@ export class FileEdit {
   async #write(grant: BeginEditResponse): Promise<void> {
     const context = this.#context;
     const durable = this.#writeType === "ASYNC_THROUGH" ? this.#defaults.replicationDurable : 1;
+    const known = this.#hasSpareReplica ? await context.workers.list(this.#signal) : [];
+    const leastCount = known.filter(({ isLive }) => isLive).length > 1 ? 2 : 1;
     const derivation = {
       context,
       file: this.#file,
       change: this.#change,
       baseLengthBytes: grant.baseLengthBytes,
-      replicaCount: Math.min(COPIES_MAX, Math.max(1, this.#file.replicationMin, durable)),
+      replicaCount: Math.min(COPIES_MAX, Math.max(leastCount, this.#file.replicationMin, durable)),
       signal: this.#signal,
     };
     const renew = () => context.inBackground(context.master.operation(Renew, grant, null));

@@ -153,9 +153,18 @@ export class FileOutStream extends Writable {
    * Has workers keep all bytes until the file is complete, as `detach` needs. Blocks without room
    * in the cache overflow to the under store, except with MUST_CACHE. For THROUGH, it must precede
    * the first write.
+   * @param options `isSpareOnly`: further blocks overflow rather than evict blocks that are in use
    */
-  retainBlocks(): void {
-    this.#writer.retainBlocks();
+  retainBlocks({ isSpareOnly = false }: { readonly isSpareOnly?: boolean } = {}): void {
+    this.#writer.retainBlocks(isSpareOnly);
+  }
+
+  /**
+   * For THROUGH, before the first write: retains only as many blocks as a worker has free space
+   * for. `detach` then returns those. @returns their length
+   */
+  retainInFreeSpace(): Promise<number> {
+    return this.#writer.retainInFreeSpace();
   }
 
   /**

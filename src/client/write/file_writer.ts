@@ -23,6 +23,7 @@ import type { Change } from "../edit/change.ts";
 import { amend } from "../edit/file_edit.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
+import { workerForWrite } from "../workers/block_policy.ts";
 import { Chunk } from "./chunk_memory.ts";
 import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
 import { type DetachedFile, withBlocks } from "./detached_file.ts";
@@ -70,6 +71,9 @@ export class FileWriter {
   #commit: { readonly block: CopiedWrite; readonly done: Promise<void> } | null = null;
   /** False for THROUGH, and after caching has failed for a CACHE_THROUGH file. */
   #isCaching: boolean;
+  /** A multiple of the block size. */
+  #cachedBytesMax = Infinity;
+  #isSpareOnly: boolean;
   /** False once the masters have failed to give the id of a block. */
   #getsIds = true;
   #lengthBytes = 0;
@@ -110,6 +114,7 @@ export class FileWriter {
     // Bytes that the under store has are safe, so the leader may take its time with their copies.
     this.#copyCount = storesInUfs(writeType) ? 1 : wantedCount;
     this.#isCaching = storesOnWorkers(writeType);
+    this.#isSpareOnly = !this.#isCaching;
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
           what: `${file.path} in the under store`,
@@ -117,6 +122,7 @@ export class FileWriter {
           spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
           isSpaceOptional: true,
           isExtra: false,
+          isSpareOnly: this.#isSpareOnly,
           signal: this.#cancelled.signal,
         })
       : null;
@@ -135,9 +141,23 @@ export class FileWriter {
   }
 
   /** See `FileOutStream.retainBlocks`. */
-  retainBlocks(): void {
+  retainBlocks(isSpareOnly: boolean): void {
     this.#isCaching ||= this.#sentBytes === 0;
     this.#mayOverflow = this.#writeType !== "MUST_CACHE";
+    this.#isSpareOnly ||= isSpareOnly;
+  }
+
+  /** An estimate. If other writers take the space first, blocks overflow. */
+  async retainInFreeSpace(): Promise<number> {
+    invariant(this.#writeType === "THROUGH" && this.#lengthBytes === 0, "nothing is cached so far");
+    const { workers, here, random } = this.#context;
+    const { blockSizeBytes } = this.#file;
+    const known = await workers.list(this.#cancelled.signal);
+    const worker = workerForWrite(known, here, { blockSizeBytes, failed: new Set(), random });
+    const freeBytes = Math.max(0, (worker?.capacityBytes ?? 0) - (worker?.usedBytes ?? 0));
+    this.#cachedBytesMax = freeBytes - (freeBytes % blockSizeBytes);
+    this.retainBlocks(true);
+    return this.#cachedBytesMax;
   }
 
   /** The caller may reuse the memory of the bytes when the promise resolves. */
@@ -164,6 +184,10 @@ export class FileWriter {
     this.#chunk = null;
     using payload = next && (await next.take());
     if (payload === null) return;
+    if (this.#sentBytes === this.#cachedBytesMax) {
+      await this.#cache(async () => this.#commit?.done);
+      this.#isCaching = false;
+    }
     if (this.#sentBytes % this.#file.blockSizeBytes === 0) await this.#joinBlock();
     const chunk = new Chunk(payload.slice());
     this.#sentBytes += chunk.lengthBytes;
@@ -272,8 +296,9 @@ export class FileWriter {
     if (this.#lengthBytes > 0) this.#sealed ??= this.#seal(false);
     await this.#sealed;
     const receipt = this.#ufs?.contentHash ?? "";
+    const keptBytes = Math.min(this.#lengthBytes, this.#cachedBytesMax);
     return {
-      status: await withBlocks(this.#context, this.#file, this.#blockIds, this.#lengthBytes),
+      status: await withBlocks(this.#context, this.#file, this.#blockIds, keptBytes),
       ...(decodeReceipt(receipt)?.staged.kind === "upload" && { receipt }),
     };
   }
@@ -396,6 +421,7 @@ export class FileWriter {
       spaceBytes: blockSizeBytes,
       isSpaceOptional: this.#mayOverflow,
       isExtra: this.#ufs !== null,
+      isSpareOnly: this.#isSpareOnly,
       signal: this.#cancelled.signal,
     };
     return new CopiedWrite(this.#context, placement, this.#copyCount);

@@ -76,13 +76,19 @@ export class WorkerWrite {
     address: WorkerNetAddress,
     command: WriteRequestCommandInit,
     isRepeat: boolean,
+    isSpareOnly = false,
   ): Promise<WorkerWrite> {
     context.onTransfer?.();
     // No signal: the file's stream must end an aborted write through `cancel` below.
     const call = await context.workerPort.bidi(address, writeBlockShape, null);
     const write = new WorkerWrite(context, addressKey(address), call);
     // Whatever happens to the stream, the worker commits nothing before `close` says so.
-    call.send({ command, isCommitExplicit: true, ...(isRepeat ? { isRepeat } : {}) });
+    call.send({
+      command,
+      isCommitExplicit: true,
+      ...(isRepeat && { isRepeat }),
+      ...(isSpareOnly && { isSpareOnly }),
+    });
     return write;
   }
 
@@ -176,6 +182,8 @@ export type Placement = {
   readonly isSpaceOptional?: boolean;
   /** Whether the bytes also go elsewhere, so that full workers are not tried again. */
   readonly isExtra: boolean;
+  /** Whether its blocks may take only the spare space of a cache. Default: false. */
+  readonly isSpareOnly?: boolean;
   /** Number of workers that get the same bytes. Default: 1. */
   readonly copyCount?: number;
   /** Makes the choice among some of the workers only. Its error ends the write. */
@@ -379,8 +387,8 @@ export class PlacedWrite {
 
   async #open(address: WorkerNetAddress): Promise<WorkerWrite> {
     this.#address = address;
-    const { command } = this.#placement;
-    const opening = WorkerWrite.open(this.#context, address, command, this.#isRepeat);
+    const { command, isSpareOnly } = this.#placement;
+    const opening = WorkerWrite.open(this.#context, address, command, this.#isRepeat, isSpareOnly);
     const stream = await this.#unlessSilent(opening).catch((error: unknown) => {
       opening.then((late) => late.cancel()).catch(() => undefined); // it may still open
       throw error;

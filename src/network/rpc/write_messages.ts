@@ -7,7 +7,7 @@
  * in the last one. For clients without that announcement Alluxio's rule applies (Alluxio's own gRPC
  * resets a stream at once).
  *
- *     first   WriteRequest.command, is_commit_explicit, is_repeat
+ *     first   WriteRequest.command, is_commit_explicit, is_repeat, is_spare_only
  *     then    WriteRequest.chunk or .command, as in Alluxio; a block's command in a stream for the
  *             under store has the following bytes cached as that block, too
  *     last    commit_length and is_with_file, then the half-close
@@ -44,6 +44,7 @@ const NO_EXTRA: WriteRequestExtra = {
   commitLength: undefined,
   isRepeat: undefined,
   isWithFile: undefined,
+  isSpareOnly: undefined,
 };
 
 function decode(bytes: Uint8Array): WriteMessage {

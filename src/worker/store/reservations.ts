@@ -174,13 +174,13 @@ export class Reservations {
    * exceed half of the worker's capacity, or when there is no room without asking the master.
    */
   async #openAhead(
-    { reserveBytes, expectedBytes: bytes = 0 }: WriterOptions,
+    { reserveBytes, expectedBytes: bytes = 0, isExtra }: WriterOptions,
     wish: PlacementWish,
   ): Promise<Pick<Reservation, "directory" | "bytes" | "aheadBytes"> | null> {
     const { tiers, room, clock, evict } = this.#parts;
     const { capacityBytes } = tiers.quotas.usageOf();
     if (bytes <= reserveBytes || this.#aheadBytes + bytes > capacityBytes / 2) return null;
-    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, wish);
+    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, wish, isExtra);
     if (placement?.kind !== "placed") return null;
     this.#aheadBytes += bytes;
     room.noteTaken();

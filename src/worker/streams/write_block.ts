@@ -69,6 +69,9 @@ const ALONG_WAIT_MAX_MS = 5000;
 /** How long a writer waits for room; see WriterOptions. */
 type Wait = { readonly waitSignal: AbortSignal; readonly waitMaxMs: number };
 
+/** `isSpareOnly`: a block that may overflow is cached as an extra replica. */
+type Space = { readonly wait: Wait; readonly isSpareOnly: boolean };
+
 /** Copies of a file's last block are not reported: its client tells the masters of them. */
 function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
   return {
@@ -102,12 +105,13 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           mayCommit = isJava;
           const waitMaxMs = isJava ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
           const wait = { waitSignal: context.signal, waitMaxMs };
+          const isSpareOnly = message.isSpareOnly === true;
           await checkWriter(command, context, deps.access);
           const begun = await continueLocal(command, deps);
           positionBytes = begun?.lengthBytes ?? 0;
           const isRepeat = message.isRepeat === true;
           if (command?.type !== RequestType.UFS_FILE) {
-            const opening = begun?.sink ?? openSink(command, deps, wait, isRepeat);
+            const opening = begun?.sink ?? openSink(command, deps, { wait, isSpareOnly }, isRepeat);
             sink = await meteredSink(opening, command, context, deps.usage);
             continue;
           }
@@ -116,7 +120,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           sink = await meteredSink(opening, command, context, deps.usage);
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
-            return openCopySink(block, copyDeps, { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS });
+            const short = { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS };
+            return openCopySink(block, copyDeps, { wait: short, isSpareOnly });
           };
           blocks = new BlocksAlong({ open, workerId: deps.workerId, onEvent: deps.onEvent });
         } else if (blocks !== null && command?.type === RequestType.ALLUXIO_BLOCK) {
@@ -195,7 +200,7 @@ function checkOffset(command: WriteRequestCommand, positionBytes: number): void 
 async function openSink(
   command: WriteRequestCommand | undefined,
   deps: WriteDeps,
-  wait: Wait,
+  { wait, isSpareOnly }: Space,
   isRepeat: boolean,
 ): Promise<Sink> {
   if (command === undefined)
@@ -208,7 +213,7 @@ async function openSink(
     case RequestType.ALLUXIO_BLOCK:
       return (await known()) ?? openBlockSink(command, deps, wait);
     case RequestType.UFS_FALLBACK_BLOCK:
-      return (await known()) ?? openOverflowSink(command, deps);
+      return (await known()) ?? openOverflowSink(command, deps, isSpareOnly);
     default:
       throw new RockpoolError("INVALID_ARGUMENT", `Cannot write a request of type ${type}`);
   }
@@ -218,12 +223,13 @@ async function openSink(
 async function openCopySink(
   command: WriteRequestCommand,
   deps: WriteDeps,
-  wait: Wait,
+  { wait, isSpareOnly }: Space,
 ): Promise<Sink> {
   // A client that lost its worker sends the blocks before, too, perhaps to the same one.
   const known = await openKnownBlock(command, deps);
   if (known !== null) return known;
-  if (command.createUfsBlockOptions?.fallback === true) return openOverflowSink(command, deps);
+  if (command.createUfsBlockOptions?.fallback === true)
+    return openOverflowSink(command, deps, isSpareOnly);
   const blockId = command.id as BlockId; // `BlocksAlong` opens no block without an id
   const open = () => openBlockSink(command, deps, wait);
   checkOffset(command, 0);
@@ -303,7 +309,7 @@ async function openKnownBlock(
 function createWriter(
   command: WriteRequestCommand,
   { store }: WriteDeps,
-  wait?: Wait,
+  options: Wait | { readonly isExtra: boolean },
 ): Promise<BlockWriter> {
   if (command.id === undefined || command.id < 0n)
     throw new RockpoolError("INVALID_ARGUMENT", `Cannot write block ${command.id ?? "(none)"}`);
@@ -314,13 +320,17 @@ function createWriter(
     expectedBytes: Math.max(0, command.spaceToReserve ?? CHUNK_BYTES),
     isPinned: command.pinOnCreate === true,
     place: placeOf(command),
-    ...wait,
+    ...options,
   });
 }
 
-function openOverflowSink(command: WriteRequestCommand, deps: WriteDeps): Promise<Sink> {
+function openOverflowSink(
+  command: WriteRequestCommand,
+  deps: WriteDeps,
+  isExtra: boolean,
+): Promise<Sink> {
   const blockId = (command.id ?? -1n) as BlockId; // checked by `createWriter`
-  return openOverflowing(deps, blockId, () => createWriter(command, deps));
+  return openOverflowing(deps, blockId, () => createWriter(command, deps, { isExtra }));
 }
 
 async function openBlockSink(

@@ -1,504 +1,440 @@
 /**
  * The changes of an open file since its last commit, and the client call that they become:
  *
- * | changes                  | call            | if others have rewritten the file meanwhile |
- * |--------------------------|-----------------|---------------------------------------------|
- * | a new or emptied file    | a whole version | the last commit wins                        |
- * | only writes by O_APPEND  | `appendFile`    | they go to the end of the new version       |
- * | anything else            | `patchFile`     | ESTALE                                      |
+ * | kind           | call            | if others have rewritten the file meanwhile |
+ * |----------------|-----------------|---------------------------------------------|
+ * | new or rewrite | a whole version | the last commit wins                        |
+ * | append         | `appendFile`    | the bytes go to the end of the new version  |
+ * | patch          | `patchFile`     | ESTALE                                      |
  *
- * Until the commit, bytes that leave this host stay under a write lease (leased_bytes.ts). A long
- * whole version is streamed while it is written. Writes into the part that is sent already stay in
- * the buffer, and amend the version before it is published. A stream that cannot go on or be
- * amended is detached: it becomes the base of the buffer, and both are sent again as one version.
+ * A long whole version is streamed while it is written. Writes into the part that is sent already
+ * amend it before its publication. A stream that cannot go on or be amended is detached: its bytes
+ * stay under its lease, and are sent again with the rest.
  * @module
  */
 
-import { hasReason, ignoring, isRockpoolError } from "../../../base/common/errors.ts";
+import { ignoring, isRockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { mark } from "../../../base/common/marks.ts";
-import { typeByExtension } from "../../../base/common/media_types.ts";
-import { xattrOfHeaders } from "../../../base/common/object_headers.ts";
 import { instantOf, type NewAttributes, type PosixAttributes } from "../../../base/common/posix.ts";
-import { sleep } from "../../../base/world/waiting.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
-import type { CreateFileOptions, EditOptions, FileSystem } from "../../../client/file_system.ts";
-import type { HeldClient } from "../../../client/user_clients.ts";
-import { writeReplayable } from "../../../client/write/small_files.ts";
+import type { EditOptions, FileSystem } from "../../../client/file_system.ts";
 import type { Identity } from "../host/identities.ts";
-import { FuseError } from "../kernel/errno.ts";
-import { isSameContent } from "../names/addressing.ts";
-import { SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft, SavedLease } from "../recovery/rows.ts";
-import { changedMsOf, hasAttributes, withDeferred } from "./deferred_attributes.ts";
+import { readDraft, savedLeases } from "../recovery/saved_draft.ts";
+import { changedMsOf, withDeferred } from "./deferred_attributes.ts";
+import { type Bytes, Extents, NO_BYTES } from "./extents.ts";
 import { LeasedBytes } from "./leased_bytes.ts";
+import type { Order } from "./publication.ts";
+import type { ReadBudgets } from "./read_budget.ts";
 import type { Spool } from "./scratch.ts";
 import { isMarkedUnfinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
-import { VersionReader } from "./version_reader.ts";
-import { type Base, NO_BASE, WriteBuffer } from "./write_buffer.ts";
+import { type Committed, type Staging, Versions } from "./versions.ts";
 
 /** How often others may have replaced the file again before a commit reaches it. */
 const ATTEMPTS_MAX = 50;
-/** A commit waits this long for the host that has just created the file. */
-const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
 
 export type DraftParts = {
   readonly view: View;
   readonly spool: Spool;
-  /** Workers keep the blocks of a write-through until its commit, so that it can be detached. */
+  readonly readBudgets: ReadBudgets;
+  /** The bytes of a write-through are kept until its commit, so that it can be detached. */
   readonly retainsWriteThrough: boolean;
   /** A rewritten object keeps the headers, metadata and tags of its last version. */
   readonly inheritsHeaders: boolean;
 };
 
-export type Committed = {
-  readonly status: FileStatus;
-  /** Whether the file also has changes of others, which the kernel's pages lack. */
-  readonly isMerged: boolean;
-};
+type New = { readonly kind: "new"; order: Order; attributes?: NewAttributes | undefined };
+type Placed = Exclude<Order, "appended">;
+
+/** The name of a new file is held by its first upload, or by the `creation` detached from that. */
+export type DraftState =
+  | (New & { readonly creation: null; readonly upload: Upload })
+  | (New & { readonly creation: LeasedBytes; upload: Upload | null })
+  | { readonly kind: "rewrite"; order: Placed; upload: Upload | null }
+  | { readonly kind: "append"; readonly order: "appended" }
+  | { readonly kind: "patch"; order: Placed };
+
+export const APPEND: DraftState = { kind: "append", order: "appended" };
 
 function isOvertaken(error: unknown): boolean {
   return isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "ABORTED");
 }
 
-/** All blocks of an edit must fit into the cache, while a whole version can overflow. */
-function needsRewrite(error: unknown): boolean {
-  const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
-  return isFull || hasReason(error, "NOT_EDITABLE");
-}
-
 export class Draft {
-  readonly author: Identity;
   modified = instantOf(Date.now());
-  /** All writes went to the end of the file; with `isAppendOnly`, by O_APPEND. */
-  isSequential = true;
-  isAppendOnly = true;
-  /** A write to a new file has replaced bytes of an earlier one. */
-  hasOverwritten = false;
-  /** See deferred_attributes.ts. */
-  attributes: NewAttributes | undefined;
-  readonly buffer: WriteBuffer;
-  readonly #view: View;
-  readonly #spool: Spool;
-  readonly #retainsWriteThrough: boolean;
-  readonly #inheritsHeaders: boolean;
+  overwriteCount = 0;
+  #state: DraftState;
+  readonly #extents: Extents;
+  /** Without the creation. Each is released with its last extent. */
+  readonly #leases = new Set<LeasedBytes>();
+  readonly #parts: DraftParts;
   readonly #node: Node;
-  readonly #begunMs = performance.now();
-  #upload: Upload | null;
-  /** The session of the locks under which it was written. */
-  #fence: bigint | undefined;
-  /** The user of the upload's lease. */
-  #holder: Identity;
-  /** A detached stream, over which the buffer lies. */
-  #base: LeasedBytes | null = null;
-  /** The detached upload of a new file. It holds the name until the commit replaces it. */
-  #creation: LeasedBytes | null = null;
+  readonly #versions: Versions;
 
-  /** @param created the upload of a new file */
-  constructor(
-    { view, spool, retainsWriteThrough, inheritsHeaders }: DraftParts,
-    node: Node,
-    author: Identity,
-    created: Upload | null = null,
-  ) {
-    this.#view = view;
-    this.#spool = spool;
-    this.#retainsWriteThrough = retainsWriteThrough;
-    this.#inheritsHeaders = inheritsHeaders;
-    this.#holder = author;
+  constructor(parts: DraftParts, node: Node, author: Identity, state: DraftState) {
+    this.#parts = parts;
     this.#node = node;
-    this.author = author;
-    this.buffer = new WriteBuffer(spool);
-    this.#upload = created;
-    this.#fence = view.cluster.fenceOf(author);
+    this.#versions = new Versions(parts.view, node, author);
+    this.#extents = new Extents(parts.spool);
+    this.#state = state;
   }
 
-  get isNew(): boolean {
-    return this.mayDefer || this.#creation !== null;
+  get state(): Readonly<DraftState> {
+    return this.#state;
   }
 
-  get mayDefer(): boolean {
-    return this.#upload?.isNamed === true;
+  get extents(): Pick<Extents, "localBytes" | "writtenBytes" | "writtenEndBytes"> {
+    return this.#extents;
   }
 
-  /** The bytes below the buffer, if they are not those of the committed version. */
-  get base(): Base | null {
-    return this.#base;
+  get author(): Identity {
+    return this.#versions.author;
   }
 
-  /** Whether workers hold some of it outside a stream. */
-  get hasLeases(): boolean {
-    return this.#base !== null || this.#creation !== null || this.buffer.hasSpilled;
-  }
-
+  /** It owes nothing to the committed version. */
   get isWhole(): boolean {
-    return this.#upload !== null || this.#base !== null || this.isNew || this.buffer.replacesAll;
+    return "upload" in this.#state;
   }
 
-  /** The upload, once it has bytes. The buffer then lies over those. */
+  get attributes(): NewAttributes | undefined {
+    return this.#state.kind === "new" ? this.#state.attributes : undefined;
+  }
+
+  get #upload(): Upload | null {
+    return "upload" in this.#state ? this.#state.upload : null;
+  }
+
+  get #creation(): LeasedBytes | null {
+    return this.#state.kind === "new" ? this.#state.creation : null;
+  }
+
+  /** The upload, once it has bytes. */
   get stream(): Upload | null {
-    return this.#upload !== null && this.#upload.lengthBytes > 0 ? this.#upload : null;
+    return this.#upload?.lengthBytes ? this.#upload : null;
+  }
+
+  get #isLeased(): boolean {
+    return this.stream !== null || this.#leases.size > 0 || this.#usesCreation;
+  }
+
+  get isStreamed(): boolean {
+    return this.isWhole && this.#isLeased;
+  }
+
+  /** For a handover. A new log that has sent nothing starts over as appends instead. */
+  get needsLeases(): boolean {
+    return this.#isLeased || (this.#state.kind === "new" && this.#state.order !== "appended");
+  }
+
+  get #usesCreation(): boolean {
+    return this.#creation !== null && this.#extents.uses(this.#creation);
   }
 
   lengthOver(base: FileStatus): number {
-    return this.buffer.lengthOver((this.stream ?? this.#base ?? base).lengthBytes);
+    return this.#extents.lengthOver(this.isWhole ? 0 : base.lengthBytes);
+  }
+
+  /** The file as its writer sees it. */
+  over(base: Bytes): Bytes {
+    return this.#extents.over(this.isWhole ? NO_BYTES : base);
   }
 
   touch(writer: Identity): void {
+    const state = this.#state;
     this.modified = instantOf(Date.now());
-    if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
-    this.#fence ??= this.#view.cluster.fenceOf(writer);
+    if (state.kind === "new" && state.attributes?.mtime)
+      state.attributes = { ...state.attributes, mtime: undefined };
+    this.#versions.fence ??= this.#parts.view.cluster.fenceOf(writer);
   }
 
-  /** Precedes a write that does not go to the end of the file. */
-  noteSeek(startBytes: number, endBytes: number): void {
-    this.isSequential = false;
-    if (!this.isNew) return;
-    this.hasOverwritten ||=
-      startBytes < this.#sentBytes || this.buffer.overlaps(startBytes, endBytes);
+  #setOrder(order: Placed): void {
+    if (this.#state.kind === "append") this.#state = { kind: "patch", order };
+    else this.#state.order = order;
   }
 
-  /** For a new file. */
-  get hasHoles(): boolean {
-    const endBytes = this.buffer.lengthOver(this.#sentBytes);
-    return endBytes > this.#sentBytes && !this.buffer.covers(this.#sentBytes, endBytes);
+  /** The program has left the end of the file without a write. */
+  noteSeek(): void {
+    if (this.#state.order !== "overwriting") this.#setOrder("random");
   }
 
-  get #sentBytes(): number {
-    return (this.stream ?? this.#base)?.lengthBytes ?? 0;
+  /** Precedes a write. @param where "end" is the end of the file, without O_APPEND */
+  noteWrite(start: number, end: number, where: "appended" | "end" | "elsewhere"): void {
+    const { order } = this.#state;
+    if (where === "elsewhere" && this.#extents.within({ start, end }).length > 0) {
+      this.overwriteCount += 1;
+      this.#setOrder("overwriting");
+    } else if (where === "elsewhere" || order === "overwriting") this.#setOrder("random");
+    else if (where === "end" && order === "appended") this.#setOrder("sequential");
+    this.stream?.noteChange(start);
   }
 
-  /** @param known the latest status, whose changes have come before this one */
-  defer(change: PosixAttributes, known: FileStatus): void {
-    invariant(this.#upload?.isNamed === true, "only a new file has deferred attributes");
-    // The last whole millisecond, since others may still make a later change in the current one.
-    const leaderMs =
-      changedMsOf(this.#upload.status) + Math.floor(performance.now() - this.#begunMs) - 1;
-    this.attributes = withDeferred(this.attributes, change, Math.max(leaderMs, changedMsOf(known)));
+  /** The stream that a write continues. After a seek, further ones are cheaper in the spool. */
+  streamAt(offsetBytes: number): Upload | null {
+    return this.isInOrder && this.stream?.lengthBytes === offsetBytes ? this.stream : null;
+  }
+
+  get isInOrder(): boolean {
+    return this.#state.order === "appended" || this.#state.order === "sequential";
+  }
+
+  /** @throws RockpoolError RESOURCE_EXHAUSTED when the spool is full */
+  async writeLocally(offsetBytes: number, bytes: Uint8Array): Promise<void> {
+    await this.#extents.write(offsetBytes, bytes);
+    this.#releaseUnused();
+  }
+
+  /** @param bytes are copied before this returns its promise */
+  writeToStream(stream: Upload, bytes: Uint8Array): Promise<void> {
+    this.#noteSent(stream, stream.lengthBytes, stream.lengthBytes + bytes.length);
+    return stream.append(bytes);
+  }
+
+  #noteSent(source: Upload, start: number, sentEnd: number): void {
+    const end = Math.min(sentEnd, source.retainedBytes);
+    if (start < end) this.#extents.put({ start, end, source, position: start });
+  }
+
+  #releaseUnused(): void {
+    for (const lease of this.#leases)
+      if (!this.#extents.uses(lease) && this.#leases.delete(lease)) void lease.release();
   }
 
   async truncate(lengthBytes: number): Promise<void> {
-    if (lengthBytes === 0 && !this.mayDefer)
-      await Promise.all([this.#dropUpload(), this.#dropBase()]);
-    this.buffer.truncate(lengthBytes);
-    this.isSequential = lengthBytes === 0 && this.stream === null;
-    this.isAppendOnly = false;
+    this.stream?.noteChange(lengthBytes);
+    this.#extents.truncate(lengthBytes);
+    this.#releaseUnused();
+    if (lengthBytes === 0) await this.#startOver();
+    if (lengthBytes === 0 && this.stream === null) this.#setOrder("sequential");
+    else this.noteSeek();
+  }
+
+  async #startOver(): Promise<void> {
+    const [state, upload] = [this.#state, this.#upload];
+    await this.#extents.compact();
+    if (state.kind !== "new") this.#state = { kind: "rewrite", order: "sequential", upload: null };
+    else if (state.creation === null) return;
+    else state.upload = null;
+    await upload?.discard();
   }
 
   extend(lengthBytes: number): void {
-    this.buffer.extend(lengthBytes);
-    this.isSequential = false;
-    this.isAppendOnly = false;
+    this.#extents.extend(lengthBytes);
+    this.noteSeek();
   }
 
-  /** Whether `streamTail` would free some of the buffer. */
+  /** Whether `streamTail` would free local bytes. */
   get hasTail(): boolean {
     // Only a sequential writer is unlikely to need its stream detached, and sent, once more.
-    if (this.#base !== null) return this.isSequential;
-    const sentBytes = this.stream?.lengthBytes ?? 0;
-    return !this.buffer.cuts(sentBytes) && this.buffer.writtenEndBytes > sentBytes;
+    if (this.stream === null && this.#isLeased) return this.isInOrder;
+    return this.#extents.writtenEndBytes > (this.stream?.lengthBytes ?? 0);
   }
 
-  /** Moves the bytes behind the end of the stream into it, or begins one. */
-  async streamTail(endBytes = this.buffer.writtenEndBytes): Promise<void> {
-    this.#upload ??= await this.#stage();
-    const [upload, buffer] = [this.#upload, this.buffer];
-    const base = this.#base ?? NO_BASE;
-    const [sentBytes, lengthBytes] = [upload.lengthBytes, buffer.lengthOver(base.lengthBytes)];
-    if (upload.isWriteThrough && this.#retainsWriteThrough) upload.retainBlocks();
-    await upload.fill(buffer, base, this.#base === null ? endBytes : lengthBytes);
-    await this.#dropBase();
-    if (buffer.cuts(sentBytes)) return;
-    await buffer.dropFrom(sentBytes);
-    if (lengthBytes > upload.lengthBytes) buffer.extend(lengthBytes);
+  get #staging(): Staging {
+    const dropsHeaders = this.isWhole && !this.#parts.inheritsHeaders;
+    // The leased bytes must not take the space of the version that is made of them.
+    return { dropsHeaders, ...(this.#isLeased && { mayOverflow: true }) };
   }
 
-  /** Moves the buffer's pages to workers. */
-  spill(): Promise<void> {
-    const { cluster } = this.#view;
-    return this.buffer.spill(async (pages) => {
-      const { upload, holder } = await this.#begin(async (files, path) => {
-        const isCacheOnly = (await files.writeTypeAt(path)) === "MUST_CACHE";
-        return { writeType: isCacheOnly ? "MUST_CACHE" : "ASYNC_THROUGH" };
-      });
-      try {
-        upload.retainBlocks();
-        await upload.fill(new WriteBuffer(this.#spool), pages);
-        mark("mount.pagesSpilled");
-        this.#makeRoomFor(this.#upload);
-        return await LeasedBytes.hold(cluster, { ...(await upload.detach()), holder });
-      } finally {
-        await upload.discard();
-      }
+  /** Sends the bytes behind the end of the stream, or begins one. A patch becomes a rewrite. */
+  async streamTail(endBytes = this.#extents.writtenEndBytes): Promise<void> {
+    const state = this.#state;
+    invariant(state.kind !== "append", "appends never replace the version of others");
+    const upload = this.#upload ?? (await this.#versions.stage(this.#staging));
+    if (state.kind === "patch") this.#state = { kind: "rewrite", order: state.order, upload };
+    else if (state.kind === "rewrite" || state.creation !== null) state.upload = upload;
+    const sentBytes = upload.lengthBytes;
+    if (sentBytes === 0 && this.#parts.retainsWriteThrough) await upload.retain(this.#parts.spool);
+    await upload.fill(this.over(NO_BYTES), endBytes);
+    this.#noteSent(upload, sentBytes, endBytes);
+    this.#releaseUnused();
+    await this.#extents.compact();
+  }
+
+  #hold(saved: SavedLease): Promise<LeasedBytes> {
+    return LeasedBytes.hold(this.#parts.view.cluster, saved, this.#parts.readBudgets);
+  }
+
+  /** Moves the local bytes, or those of a lease, under a new lease. */
+  spill(from: LeasedBytes | null = null): Promise<void> {
+    return this.#extents.move(from, async (bytes) => {
+      const upload = await this.#versions.stageSpill();
+      const send = () => upload.fill(bytes).then(() => upload.detach());
+      const lease = await this.#hold(await send().finally(() => upload.discard()));
+      mark("mount.pagesSpilled");
+      this.#leases.add(lease);
+      this.#upload?.allowOverflow();
+      return lease;
     });
   }
 
-  /** The draft's leased bytes must not take the room of the version that is made of them. */
-  #makeRoomFor(upload: Upload | null): void {
-    if (upload?.isWriteThrough === false) upload.retainBlocks();
-  }
-
-  /**
-   * Ends the upload without a publication. Its bytes can be read then, also by the next process.
-   */
+  /** Ends the upload unpublished. Its bytes can be read then, also by the next process. */
   async detach(): Promise<void> {
-    const upload = this.#upload;
-    if (upload === null) return;
-    const saved = { ...(await upload.detach()), holder: this.#holder };
-    const bytes = await LeasedBytes.hold(this.#view.cluster, saved);
+    const state = this.#state;
+    if (!("upload" in state) || state.upload === null) return;
+    const { upload } = state;
+    const lease = await this.#hold(await upload.detach());
     mark("mount.streamDetached");
-    invariant(this.#base === null, "a stream has taken in the base before it");
-    this.#upload = null;
-    this.#base = bytes;
-    if (upload.isNamed) this.#creation = bytes;
-  }
-
-  /** @returns null when it cannot be amended, and is detached */
-  async #commitStream(stream: Upload): Promise<Committed | null> {
-    const isFixed = stream.isWriteThrough && this.buffer.changes(stream.lengthBytes);
-    if (!isFixed) await this.streamTail(this.buffer.lengthOver(0));
-    if (!this.buffer.isEmpty) {
-      if (isFixed || !(await stream.amend(this.buffer.asPatch())))
-        return this.detach().then(() => null);
-      mark("mount.streamAmended");
+    if (state.kind === "new" && state.creation === null)
+      this.#state = { ...state, creation: lease, upload: null };
+    else {
+      this.#state = Object.assign(state, { upload: null });
+      this.#leases.add(lease);
     }
-    const status = await this.#publish(stream);
-    this.#upload = null;
-    if (stream.hasSurplusBlocks) this.#free(status);
-    return { status, isMerged: false };
+    for (const extent of this.#extents.all.filter(({ source }) => source === upload))
+      this.#extents.put({ ...extent, source: lease });
+    this.#releaseUnused();
   }
 
-  /** Nobody waits for this. Blocks that stay are evicted in time. */
-  #free({ path }: FileStatus): void {
-    void this.#view.cluster.as(this.#holder, (files) => files.free(path)).catch(ignoring());
-  }
-
-  /** Opens a next version of the file. */
-  #begin(optionsAt: (files: FileSystem, path: string) => Promise<CreateFileOptions>) {
-    const { cluster, address } = this.#view;
-    return cluster.asOpener(this.author, (holder) =>
-      address.byIdentity(holder, this.#node, async (files, path) => {
-        const options = { isRewrite: true, ...(await optionsAt(files, path)) };
-        return { upload: await Upload.begin(files, path, options), holder };
-      }),
-    );
-  }
-
-  async #stage(options: CreateFileOptions = {}): Promise<Upload> {
-    const inherits = this.#inheritsHeaders || !this.isWhole;
-    const { upload, holder } = await this.#begin(async (_, path) =>
-      inherits ? options : { xattr: xattrOfHeaders(typeByExtension(path)), ...options },
-    );
-    this.#holder = holder;
-    if (this.#base !== null || this.buffer.hasSpilled) this.#makeRoomFor(upload);
-    return upload;
-  }
-
-  /** @param replaced the only version that may be replaced */
-  async #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
-    const [node, sessionId] = [this.#node, this.#fence];
-    if (upload.isNamed) {
-      const status = await upload.publish({ sessionId }, { attributes: this.attributes });
-      if (upload.isReplaced) this.attributes = undefined; // they are not for the next version
-      return status;
-    }
-    return this.#view.address.byIdentity(this.author, node, (_, path) => {
-      const condition =
-        replaced === undefined
-          ? {}
-          : { ifUnchanged: [{ path, id: replaced.id, revision: replaced.revision }] };
-      return upload.publish(
-        { sessionId, nodes: [{ path, nodeId: node.nodeId }] },
-        { path, ...condition },
-      );
+  /** Commits a new file without its bytes, which become a patch of it. */
+  async commitEmpty(base: FileStatus, options: EditOptions): Promise<Committed> {
+    if (this.stream !== null) await this.detach();
+    if (this.#usesCreation) await this.spill(this.#creation);
+    const empty = new Draft(this.#parts, this.#node, this.author, this.#state);
+    empty.#versions.fence = this.#versions.fence;
+    return empty.commit(base, options).finally(() => {
+      this.#state = { kind: "patch", order: "random" };
+      this.#extents.forgetTruncation();
+      return empty.close();
     });
+  }
+
+  /** See deferred_attributes.ts. @param known the latest status @returns false unless it can */
+  defer(change: PosixAttributes, known: FileStatus): boolean {
+    const state = this.#state;
+    if (state.kind !== "new" || state.creation !== null) return false;
+    const leaderMs = Math.max(state.upload.leaderMs, changedMsOf(known));
+    state.attributes = withDeferred(state.attributes, change, leaderMs);
+    return true;
+  }
+
+  /** Sets the deferred attributes now. @returns the file's status then */
+  async sendAttributes(status: FileStatus): Promise<FileStatus> {
+    const now = await this.#versions.setAttributes(status, this.attributes);
+    if (this.#state.kind === "new") this.#state.attributes = undefined;
+    return now;
   }
 
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
+    const { attributes } = this;
+    const first = this.#upload?.isNamed ? this.#upload : null;
     // Its publication takes none, and the masters order only those that reach an open file.
-    if (this.mayDefer && this.#upload?.isWriteThrough)
-      await this.sendAttributes(base).catch(ignoring());
+    if (first?.isWriteThrough)
+      await this.#versions.setAttributes(base, attributes).catch(ignoring());
+    await this.#finishStream();
     const { status, isMerged } = await this.#commitContent(base, options);
-    return { status: await this.sendAttributes(status), isMerged };
+    if (first?.isReplaced) return { status, isMerged }; // they are not for the next version
+    return { status: await this.#versions.setAttributes(status, attributes), isMerged };
   }
 
-  /** Sets the deferred attributes, unless the file has them. @returns its status then */
-  async sendAttributes(status: FileStatus): Promise<FileStatus> {
-    const { attributes } = this;
-    if (attributes === undefined || hasAttributes(status, attributes)) return status;
-    return this.#view.address.byIdentity(this.author, this.#node, (files, path) =>
-      files.posix.setAttributes(path, attributes),
-    );
+  /** Gives the stream all bytes, or else detaches it. */
+  async #finishStream(): Promise<void> {
+    const { stream } = this;
+    if (stream === null) return;
+    if (stream.isOutdated && stream.isWriteThrough) return this.detach();
+    await this.streamTail(this.#extents.lengthOver(0));
+    if (!stream.isOutdated) return;
+    if (await stream.amend(this.#extents.asAmendmentOf(stream))) mark("mount.streamAmended");
+    else await this.detach();
   }
 
   async #commitContent(base: FileStatus, options: EditOptions): Promise<Committed> {
-    const streamed = this.stream && (await this.#commitStream(this.stream));
-    if (streamed !== null) return streamed;
-    // Appends must not replace a version that others have written meanwhile.
-    if (this.#base !== null)
-      return this.#commitWhole(this.#base, this.isAppendOnly ? base : undefined);
     const isUnchanged =
       base.lengthBytes === 0 && this.lengthOver(base) === 0 && !isMarkedUnfinished(base);
-    if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
+    if (this.#state.kind !== "new" && (isUnchanged || this.#extents.changesNothing))
       return { status: base, isMerged: false };
-    // A new file that others have overwritten meanwhile is no patch of their version.
-    const isRewrite = this.isNew && !this.isAppendOnly;
+    // Neither may replace a version that others have written meanwhile.
+    const replaced = isUnchanged || this.#state.order === "appended" ? base : undefined;
+    const isRepeatable = this.stream === null && !this.#usesCreation;
+    const current = () => this.#versions.current(base, this.#state.kind !== "patch");
     // An edit of an outdated version could never be persisted.
-    let target = base.isPersisted && !this.isWhole ? await this.#current(base) : base;
+    let target = base.isPersisted && !this.isWhole ? await current() : base;
     for (let attempt = 1; ; attempt++) {
       try {
-        const { status, isMerged } = await (isRewrite
-          ? this.#commitWhole(NO_BASE)
-          : this.#commitTo(target, options));
+        const editing = { isAppend: this.#state.kind === "append", staging: this.#staging };
+        const { status, isMerged } = await (this.isWhole
+          ? this.#commitWhole(replaced)
+          : this.#versions.edit(target, this.#extents, { ...options, ...editing }));
         return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
       } catch (error) {
-        if (!isOvertaken(error) || attempt === ATTEMPTS_MAX) throw error;
+        if (!isOvertaken(error) || !isRepeatable || attempt === ATTEMPTS_MAX) throw error;
       }
-      await this.#dropUpload();
-      target = await this.#current(base);
+      await this.#yieldCreation();
+      target = await current();
       if (isUnchanged) return { status: target, isMerged: true };
     }
   }
 
-  async #commitTo(target: FileStatus, options: EditOptions): Promise<Committed> {
-    if (this.isWhole) return this.#commitWhole(NO_BASE);
-    if (target.isCompleted) return this.#edit(target, options);
-    for (const waitMs of CREATOR_WAITS_MS) {
-      await sleep(waitMs);
-      const now = await this.#current(target);
-      if (now.isCompleted)
-        return { status: (await this.#edit(now, options)).status, isMerged: true };
-    }
-    throw new FuseError("EBUSY"); // to replace it would destroy what its creator has sent
+  async #commitWhole(replaced?: FileStatus): Promise<Committed> {
+    const [upload, versions, bytes] = [this.#upload, this.#versions, this.over(NO_BYTES)];
+    if (upload === null) return versions.write(bytes, this.#staging, replaced);
+    if (upload.lengthBytes === 0) await upload.fill(bytes);
+    return versions.publish(upload, replaced, this.attributes);
   }
 
-  async #commitWhole(
-    base: Base,
-    replaced?: FileStatus,
-    options: CreateFileOptions = {},
-  ): Promise<Committed> {
-    const send = async (upload: Upload) => {
-      this.#upload = upload;
-      await upload.fill(this.buffer, base);
-      return { status: await this.#publish(upload, replaced), isMerged: false };
-    };
-    if (this.#upload !== null) return send(this.#upload);
-    return writeReplayable(this.buffer.lengthOver(base.lengthBytes), async (lease) => {
-      await this.#dropUpload();
-      return send(await this.#stage({ ...options, ...lease }));
-    });
-  }
-
-  #edit(target: FileStatus, options: EditOptions): Promise<Committed> {
-    const { cluster } = this.#view;
-    const patch = this.buffer.asPatch();
-    const appended = this.isAppendOnly ? patch.writes?.[0] : undefined;
-    const edit = async (files: FileSystem) => {
-      try {
-        const { status, baseRevision, revision } = await (appended === undefined
-          ? files.patchFile(target, patch, options)
-          : files.appendFile(target, appended.content, options));
-        return {
-          status,
-          isMerged: baseRevision !== target.revision || status.revision !== revision,
-        };
-      } catch (error) {
-        const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
-        if (!needsRewrite(error) || !isInPlace) throw error;
-        const reader = new VersionReader(files.openKnown(target));
-        return this.#commitWhole(reader, target).finally(() => reader.close());
-      }
-    };
-    return cluster.asOpener(this.author, (identity) =>
-      cluster.as(identity, edit, { sessionId: this.#fence }),
-    );
-  }
-
-  /** The version to which changes of `base` go. */
-  async #current(base: FileStatus): Promise<FileStatus> {
-    const now = (await this.#view.refresh(this.author, this.#node, SYNCED))?.status;
-    const fitsAny = this.isWhole || this.isAppendOnly || base.lengthBytes === 0;
-    if (now !== undefined && (fitsAny || now.id === base.id || isSameContent(base, now)))
-      return now;
-    throw new FuseError("ESTALE");
+  /** Others have replaced the new file, so the draft now changes theirs. */
+  async #yieldCreation(): Promise<void> {
+    const { kind, order } = this.#state;
+    if (kind !== "new") return;
+    await Promise.all([this.#upload?.discard(), this.#creation?.release()]);
+    this.#state = order === "appended" ? APPEND : { kind: "rewrite", order, upload: null };
   }
 
   /** Saves the bytes as another file. A stream goes without its patches. */
-  async saveAs({ files }: HeldClient, path: string, base: Base, mode: number): Promise<void> {
+  async saveAs(files: FileSystem, path: string, base: Bytes, mode: number): Promise<void> {
     if (this.stream !== null && this.hasTail) await this.streamTail();
     if (this.stream !== null)
       return void (await this.stream.publish({}, { path, isOverwrite: false, mode }));
-    await this.#dropUpload();
-    this.#upload = await Upload.begin(files, path, { mode });
-    await this.#upload.fill(this.buffer, this.#base ?? base);
-    await this.#upload.publish({});
+    await this.#upload?.discard();
+    const copy = await Upload.begin(files, path, { mode }, this.author);
+    const send = () => copy.fill(this.over(base)).then(() => copy.publish({}));
+    await send().finally(() => copy.discard());
   }
 
   /** It holds no bytes: the file was only created or truncated. */
   get isBlank(): boolean {
-    const { usedBytes, hasSpilled } = this.buffer;
-    return this.stream === null && !this.#base?.lengthBytes && usedBytes === 0 && !hasSpilled;
+    return this.stream === null && this.#extents.all.length === 0;
   }
 
   save(): SavedDraft {
     invariant(this.stream === null, "a stream ends with its process");
-    const { author, modified, isSequential, isAppendOnly } = this;
+    const { author, modified, attributes, state } = this;
+    const leased = this.#extents.all.flatMap(({ source, ...extent }) =>
+      source instanceof LeasedBytes ? [{ ...extent, source: source.saved }] : [],
+    );
+    const buffer = this.#extents.save();
     return {
-      author,
-      modified,
-      isSequential,
-      isAppendOnly,
-      hasOverwritten: this.hasOverwritten,
-      fence: this.#fence,
-      buffer: this.buffer.save(),
-      prefix: null,
-      base: this.#base && this.#base === this.#creation ? "creation" : this.#base?.saved,
-      creation: this.#creation?.saved,
-      ...(this.attributes && { attributes: this.attributes }),
+      ...{ author, modified, fence: this.#versions.fence, prefix: null },
+      ...{ isAppendOnly: state.order === "appended", isSequential: this.isInOrder },
+      hasOverwritten: state.order === "overwriting",
+      ...savedLeases(state.kind, buffer, leased, this.#creation?.saved),
+      ...(attributes && { attributes }),
     };
   }
 
   async restore(saved: SavedDraft): Promise<void> {
-    const hold = (lease: SavedLease) => LeasedBytes.hold(this.#view.cluster, lease);
-    const { prefix, creation, base = prefix && { status: prefix, holder: this.author } } = saved;
-    await this.buffer.restore(saved.buffer, hold);
-    this.#creation = creation === undefined ? null : await hold(creation);
-    this.#base = base === "creation" ? this.#creation : base && (await hold(base));
+    const { kind, order, extents, leases } = readDraft(saved);
+    const held = new Map<SavedLease | null | undefined, LeasedBytes>();
+    for (const lease of leases) held.set(lease, await this.#hold(lease));
+    const creation = held.get(saved.creation);
+    for (const lease of held.values()) if (lease !== creation) this.#leases.add(lease);
+    const placed = extents.map((one) => ({ ...one, source: held.get(one.source) ?? null }));
+    await this.#extents.restore(saved.buffer, placed);
+    if (creation !== undefined)
+      this.#state = { kind: "new", order, creation, upload: null, attributes: saved.attributes };
+    else if (order === "appended") this.#state = APPEND;
+    else this.#state = kind === "rewrite" ? { kind, order, upload: null } : { kind, order };
     this.modified = saved.modified;
-    this.isSequential = saved.isSequential;
-    this.isAppendOnly = saved.isAppendOnly;
-    this.hasOverwritten = saved.hasOverwritten === true;
-    this.#fence = saved.fence;
-    this.attributes = saved.attributes;
-  }
-
-  /** Replaces an incomplete version, whose upload has ended with its process. */
-  async replace(incomplete: FileStatus, options?: CreateFileOptions): Promise<FileStatus> {
-    return (await this.#commitWhole(NO_BASE, incomplete, options).finally(() => this.close()))
-      .status;
-  }
-
-  async #dropUpload(): Promise<void> {
-    const upload = this.#upload;
-    this.#upload = null;
-    await upload?.discard();
-  }
-
-  async #dropBase(): Promise<void> {
-    const base = this.#base;
-    this.#base = null;
-    if (base === this.#creation) base?.dropBuffer();
-    else await base?.release();
+    this.#versions.fence = saved.fence;
   }
 
   async close(): Promise<void> {
-    const creation = this.#creation;
-    await Promise.all([this.#dropUpload(), this.#dropBase(), creation?.release()]);
-    this.#creation = null;
-    await this.buffer.close();
+    const leases = [...this.#leases, this.#creation].map((lease) => lease?.release());
+    await Promise.all([this.#upload?.discard(), ...leases]);
+    await this.#extents.close();
   }
 }

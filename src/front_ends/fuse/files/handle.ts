@@ -15,6 +15,8 @@ export type Handle = Opener & {
   readonly writes: boolean;
   /** It appends past the page cache, which would split a write(2) between two commits. */
   readonly isDirect: boolean;
+  /** It was opened with O_EXCL, so the file's name may be a lock. */
+  readonly isExclusive: boolean;
   /** The kernel has released it, and its commit or unlock is under way. */
   isReleased: boolean;
   /** The request for which the mount itself has opened it: a truncation by path. */
@@ -28,47 +30,17 @@ export type Handle = Opener & {
   failure: { readonly error: FuseError; readonly isFinal: boolean } | null;
 };
 
-export function rowOfHandle(handle: Handle): HandleRow {
-  const { file, identity, pid, reads, writes, isDirect, isReleased, change } = handle;
-  const failure = handle.failure && {
-    code: handle.failure.error.code,
-    isFinal: handle.failure.isFinal,
-  };
-  return {
-    node: file.node.id,
-    request: handle.request,
-    identity,
-    pid,
-    reads,
-    writes,
-    isDirect,
-    isReleased,
-    change,
-    failure,
-  };
+export function rowOfHandle({ number: _, client: __, file, failure, ...plain }: Handle): HandleRow {
+  const saved = failure && { code: failure.error.code, isFinal: failure.isFinal };
+  return { ...plain, node: file.node.id, failure: saved };
 }
 
 export async function handleOfRow(number: number, file: OpenFile, row: HandleRow): Promise<Handle> {
-  const { identity, pid, reads, writes, isDirect, isReleased, change } = row;
-  const failure = row.failure && {
-    error: new FuseError(row.failure.code),
-    isFinal: row.failure.isFinal,
-  };
-  const client = await file.clientOf(identity);
-  return {
-    number,
-    request: row.request,
-    file,
-    identity,
-    client,
-    pid,
-    reads,
-    writes,
-    change,
-    failure,
-    isDirect,
-    isReleased,
-  };
+  // Releases that did not note O_EXCL let every file keep its name.
+  const { node: _, failure: saved, isExclusive = true, ...plain } = row;
+  const failure = saved && { error: new FuseError(saved.code), isFinal: saved.isFinal };
+  const client = await file.clientOf(row.identity);
+  return { ...plain, number, file, client, isExclusive, failure };
 }
 
 /** Its reads must fail too, or they would silently return what it has overwritten. */

@@ -7,26 +7,27 @@ import type { HeldClient } from "../../../client/user_clients.ts";
 import type { HeldLease } from "../../../client/write/detached_file.ts";
 import type { Cluster } from "../cluster.ts";
 import type { SavedLease } from "../recovery/rows.ts";
+import type { Bytes } from "./extents.ts";
+import type { ReadBudgets } from "./read_budget.ts";
 import { VersionReader } from "./version_reader.ts";
-import type { Segment } from "./write_buffer.ts";
 
-export class LeasedBytes implements Segment {
+export class LeasedBytes implements Bytes {
   readonly saved: SavedLease;
   readonly #client: HeldClient;
   /** Null for the temporary file in which release 0.5.0 hands a stream over. */
   readonly #lease: HeldLease | null;
   readonly #reader: VersionReader;
 
-  private constructor(client: HeldClient, saved: SavedLease) {
+  private constructor(client: HeldClient, saved: SavedLease, budgets: ReadBudgets) {
     const { files } = client;
     this.saved = saved;
     this.#client = client;
     this.#lease = saved.status.isCompleted ? null : files.holdLease(saved);
-    this.#reader = new VersionReader(this.#lease?.file ?? files.openKnown(saved.status));
+    this.#reader = new VersionReader(this.#lease?.file ?? files.openKnown(saved.status), budgets);
   }
 
-  static async hold(cluster: Cluster, saved: SavedLease): Promise<LeasedBytes> {
-    return new LeasedBytes(await cluster.hold(saved.holder), saved);
+  static async hold(cluster: Cluster, saved: SavedLease, budgets: ReadBudgets) {
+    return new LeasedBytes(await cluster.hold(saved.holder), saved, budgets);
   }
 
   get lengthBytes(): number {
@@ -37,10 +38,7 @@ export class LeasedBytes implements Segment {
     return this.#reader.read(offsetBytes, lengthBytes);
   }
 
-  dropBuffer(): void {
-    this.#reader.dropBuffer();
-  }
-
+  /** Never rejects. */
   async release(): Promise<void> {
     this.#reader.close();
     const { files } = this.#client;

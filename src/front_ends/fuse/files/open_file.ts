@@ -2,7 +2,8 @@
  * A file that programs of this host have open: one version in the cluster, and a draft over it.
  *
  * It follows appends and patches of others. If they rewrite or remove the file, it keeps its
- * version, until a program takes a lock or commits. Changes take turns.
+ * version, until a program takes a lock or commits. Changes take turns. Whatever may show the draft
+ * to others is a trigger of `#publish`.
  * @module
  */
 
@@ -21,11 +22,13 @@ import type { KernelCache } from "../kernel/device.ts";
 import { answering, FuseError, fuseErrorOf } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
+import { FirstContent } from "../recovery/first_content.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
-import { Draft, type DraftParts } from "./draft.ts";
-import type { ReadBudgets } from "./read_budget.ts";
+import { draftOf, rowFieldsOf } from "../recovery/saved_draft.ts";
+import { APPEND, Draft, type DraftParts, type DraftState } from "./draft.ts";
+import { publicationOf, type Trigger } from "./publication.ts";
 import { MEMORY_BYTES_MAX } from "./scratch.ts";
-import { UNFINISHED_XATTR, unfinishedPath } from "./unfinished.ts";
+import { unfinishedPath } from "./unfinished.ts";
 import type { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 
@@ -34,9 +37,14 @@ const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 /** Other hosts see appended bytes after this time. */
 const APPENDED_MS = 1000;
 const RETRY_MS = 1000;
+/** No program waits for these commits, so they do not wait for the store. */
+const EARLY: readonly Trigger[] = ["timer", "fullSpool", "mixedWrite"];
+/** The edits of a write-through must then outlive a worker until the store has them. */
+const DEFERRED = { writeType: "ASYNC_THROUGH", hasSpareReplica: true } as const;
+
+const emptyPatch = (): DraftState => ({ kind: "patch", order: "sequential" });
 
 export type OpenFileParts = DraftParts & {
-  readonly readBudgets: ReadBudgets;
   readonly kernel: KernelCache;
   readonly recorder: Recorder;
   /** Other hosts see a slowly growing file after this time. */
@@ -76,20 +84,18 @@ export class OpenFile implements OpenVersion {
   /** A program here has created or emptied it. */
   #wasEmptied = false;
   #timer: NodeJS.Timeout | undefined;
-  /** See `FileRow`. */
-  #creator: Identity | null = null;
-  #isUnfinished = false;
+  readonly #firstContent: FirstContent;
   #lastWrite = 0;
-  #isWriting = false;
-  #isSuspended = false;
-  /** The log says that changes would end with this process. */
-  #isRecordedVolatile = false;
+  #activity: "idle" | "writing" | "suspended" = "idle";
+  /** The row in the log, if that says that changes would end with this process. */
+  #volatileRow: FileRow | null = null;
 
   constructor(parts: OpenFileParts, node: Node, status: FileStatus) {
     this.#parts = parts;
     this.node = node;
     this.status = status;
     this.#statusAt = parts.view.nodes.tick();
+    this.#firstContent = new FirstContent(parts.view, this, () => this.#touch());
     this.#touch();
   }
 
@@ -112,11 +118,11 @@ export class OpenFile implements OpenVersion {
 
   /** The previous process has lost some of its first content, and it is not marked yet. */
   get isUnfinished(): boolean {
-    return this.#isUnfinished;
+    return this.#firstContent.isLost;
   }
 
   get hasOnlyAppends(): boolean {
-    return this.#draft?.isAppendOnly === true;
+    return this.#draft?.state.order === "appended";
   }
 
   clientOf(identity: Identity): Promise<HeldClient> {
@@ -138,18 +144,18 @@ export class OpenFile implements OpenVersion {
 
   /** Also while the outcome of a write or commit is open, so that neither is ever repeated. */
   get #isVolatile(): boolean {
-    if (this.#isUnfinished) return true;
-    if (this.#isSuspended) return false;
-    return (
-      this.#isWriting ||
-      this.#statusAt === Number.POSITIVE_INFINITY ||
-      this.#draft?.isBlank === false
-    );
+    if (this.#activity !== "idle") return this.#activity === "writing" || this.isUnfinished;
+    return this.isUnfinished || this.#statusAt === Infinity || this.#draft?.isBlank === false;
+  }
+
+  get #needsLeases(): boolean {
+    return this.#activity !== "suspended" && this.#draft?.needsLeases === true;
   }
 
   /** Only the first write of a series changes the row. */
   #record(): void {
-    if (!(this.#isRecordedVolatile && this.#isVolatile)) this.#touch();
+    const isSame = this.#isVolatile && this.#volatileRow?.needsLeases === this.#needsLeases;
+    if (!isSame) this.#touch();
   }
 
   #touch(): void {
@@ -159,51 +165,46 @@ export class OpenFile implements OpenVersion {
   /** The row for the log. */
   save(): FileRow {
     const { status, isRemoved, awaitsStore } = this;
-    this.#isRecordedVolatile = this.#isVolatile;
-    const draft = this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null);
-    const hasLeases = draft !== null && draft !== "volatile" && this.#draft?.hasLeases;
-    return {
+    const row = {
       status,
       isRemoved,
       awaitsStore,
       wasEmptied: this.#wasEmptied,
-      creator: this.#creator,
-      ...(hasLeases ? { draft: "volatile", leasedDraft: draft } : { draft }),
+      creator: this.#firstContent.creator,
+      ...rowFieldsOf(this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null)),
+      needsLeases: this.#needsLeases,
       lastWrite: this.#lastWrite,
       kept: this.#reader?.saveKept() ?? null,
     };
+    this.#volatileRow = this.#isVolatile ? row : null;
+    return row;
   }
 
   /** Stops all changes, so that the row can hold the draft. @returns a function that undoes it */
   suspend(): Promise<() => void> {
     return new Promise((suspended) => {
       void this.inTurn(async () => {
-        await this.#detach().catch(() => undefined); // `onLost` has reported it
-        this.#isSuspended = true;
+        const draft = this.#draft;
+        // An upload ends with its process. `onLost` reports a failure.
+        if (draft?.needsLeases) await this.#orLose(draft, draft.detach()).catch(() => undefined);
+        this.#activity = "suspended";
         // The process may be killed while it waits for other files.
         this.#touch();
         this.#parts.recorder.flush();
         await new Promise<void>((resume) => suspended(resume));
-        this.#isSuspended = false;
+        this.#activity = "idle";
       });
     });
   }
 
-  /** An upload ends with its process. A new log has sent nothing, and starts over as appends. */
-  async #detach(): Promise<void> {
-    const draft = this.#draft;
-    if (draft === null || (draft.stream === null && draft.isAppendOnly)) return;
-    await this.#orLose(draft, draft.detach());
-  }
-
   /** Takes over from the previous process, without asking the cluster. `resume` must follow. */
-  async restore({ kept, ...row }: FileRow): Promise<void> {
-    const draft = row.leasedDraft ?? row.draft;
+  async restore(row: FileRow): Promise<void> {
+    const [draft, { kept, creator }] = [draftOf(row), row];
     const { view, spool, onLost } = this.#parts;
     this.isRemoved = row.isRemoved;
     this.awaitsStore = row.awaitsStore;
     this.#wasEmptied = row.wasEmptied;
-    this.#creator = row.creator;
+    if (creator !== null) this.#firstContent.begin(creator, draft === "volatile" && !row.isRemoved);
     this.#lastWrite = row.lastWrite;
     // Without its copy, a removed file lasts as long as the cache has it.
     if (kept !== null)
@@ -214,9 +215,8 @@ export class OpenFile implements OpenVersion {
       mark("recovery.writesLost");
       const cause = new RockpoolError("DATA_LOSS", "The mount's process ended before the commit");
       onLost(this, new FuseError("EIO", cause), true);
-      this.#isUnfinished = row.creator !== null && !row.isRemoved;
     } else if (draft !== null) {
-      this.#draft = new Draft(this.#parts, this.node, draft.author);
+      this.#draft = new Draft(this.#parts, this.node, draft.author, emptyPatch());
       mark("recovery.draftRestored");
       await this.#draft.restore(draft);
     }
@@ -225,74 +225,26 @@ export class OpenFile implements OpenVersion {
   /** Replaces the uploads of the previous process. Must precede all requests. */
   async resume(): Promise<void> {
     this.#dropPages();
-    if (!this.#isUnfinished)
-      return this.inTurn(() => this.#completeCreation().finally(() => this.#resumeDraft()));
     // The file stays open until the masters are back, so no rename gets past it.
-    while (this.#isUnfinished) await this.commit().catch(() => sleep(RETRY_MS));
+    while (this.isUnfinished) await this.commit().catch(() => sleep(RETRY_MS));
+    await this.inTurn(async () => {
+      this.#startTimer();
+      if (this.#draft?.state.kind !== "new") await this.#firstContent.completeCreation();
+    });
   }
 
-  async #completeCreation(): Promise<void> {
-    if (this.#creator === null || this.isRemoved || this.#draft?.isNew === true) return;
-    const { view } = this.#parts;
-    const now = (await view.refresh(this.#creator, this.node))?.status;
-    if (now?.id !== this.status.id) return;
-    const status = now.isCompleted
-      ? now
-      : await new Draft(this.#parts, this.node, this.#creator).replace(now);
-    view.changed(this.node);
-    this.adopt(status, view.nodes.tick());
+  #markIfLost(): Promise<void> {
+    const onRefused = (error: unknown) =>
+      this.#parts.onLost(this, new FuseError("EIO", error), true);
+    return this.#firstContent.markIfLost(onRefused);
   }
 
-  /**
-   * Marks a file whose first content is lost, since its program may ignore the error of its close.
-   */
-  async #markUnfinished(): Promise<void> {
-    const [node, creator] = [this.node, this.#creator];
-    invariant(creator !== null, "only a file's first content can be unfinished");
-    const { view, onLost } = this.#parts;
-    try {
-      const now = (await view.refresh(creator, node))?.status;
-      const isEmpty = now?.isCompleted === true && now.lengthBytes === 0;
-      // Other bytes are those of a commit that has lost no write, or of another host.
-      if (now !== undefined && (isEmpty || isSameVersion(now, this.status)))
-        await this.#mark(creator, now);
-      view.changed(node);
-      const marked = await view.refresh(creator, node);
-      if (marked !== null) this.observe(marked.status, marked.askedAt);
-    } catch (error) {
-      if (isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED"))
-        throw error;
-      onLost(this, new FuseError("EIO", error), true); // refused, so the file stays unmarked
-    }
-    this.#confirm();
-  }
-
-  async #mark(creator: Identity, file: FileStatus): Promise<unknown> {
-    const { cluster, address } = this.#parts.view;
-    const xattr = UNFINISHED_XATTR;
-    mark("recovery.fileMarked");
-    // It was never closed, so the store does not get it.
-    const unqueued = { xattr, writeType: "ASYNC_THROUGH", persistWaitMs: -1 } as const;
-    if (!file.isCompleted)
-      return new Draft(this.#parts, this.node, creator).replace(file, unqueued);
-    const { id, revision } = file;
-    return cluster.asOpener(creator, (identity) =>
-      address.byIdentity(identity, this.node, (files, path) =>
-        files.setAttribute(path, { xattr }, { ifUnchanged: { path, id, revision } }),
-      ),
-    );
-  }
-
-  /** From now on the file counts as finished, whatever becomes of later writes. */
-  #confirm(): void {
-    if (this.#creator === null) return;
-    this.#creator = null;
-    this.#isUnfinished = false;
-    this.#touch();
-  }
-
-  #resumeDraft(): void {
-    if (this.#draft !== null) this.#commitLater(this.#draft);
+  /** The last descriptor whose writes are lost is closed. */
+  closeLost(writer: Identity, isExclusive: boolean): Promise<void> {
+    return this.inTurn(async () => {
+      await this.#markIfLost();
+      if (this.#draft === null) await this.#firstContent.setAside(writer, isExclusive);
+    });
   }
 
   /** Undoes an open that has created or emptied the file, unless something is written. */
@@ -310,7 +262,7 @@ export class OpenFile implements OpenVersion {
     const isDeferred = this.#draft?.isWhole === true || this.hasOnlyAppends;
     if (isDeferred && !isSameVersion(now, known)) return true;
     if (now.id !== known.id && known.lengthBytes > 0 && !isSameContent(known, now)) return false;
-    if (now.lengthBytes > 0 && !isSameVersion(now, known)) this.#confirm();
+    if (now.lengthBytes > 0 && !isSameVersion(now, known)) this.#firstContent.confirm();
     this.adopt(now, askedAt);
     return true;
   }
@@ -352,43 +304,42 @@ export class OpenFile implements OpenVersion {
     }
   }
 
-  #read(opener: Opener, offsetBytes: number, lengthBytes: number) {
-    const { client } = opener;
+  #read({ client, writes }: Opener, offsetBytes: number, lengthBytes: number) {
     if (this.#draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
     return this.inTurn(async () => {
-      if (this.#draft?.stream) await this.#makeReadable(this.#draft, opener);
+      // A program that reads its own bytes back does not follow the file.
+      if (this.#draft?.stream && (!writes || this.hasOnlyAppends)) await this.#publish("read");
       const draft = this.#draft;
       if (draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
-      const base = draft.base ?? this.readerOf(client);
-      return [Payload.of(await draft.buffer.read(base, offsetBytes, lengthBytes))];
+      if (draft.stream !== null) {
+        draft.noteSeek();
+        await this.#orLose(draft, draft.detach());
+      }
+      const pieces = await draft.over(this.readerOf(client)).read(offsetBytes, lengthBytes);
+      return pieces.map((bytes) => Payload.of(bytes));
     });
   }
 
-  /** A stream cannot be read. Only another program that follows a growing file commits it. */
-  async #makeReadable(draft: Draft, { writes }: Opener): Promise<void> {
-    if (!writes && this.#onlyGrows(draft)) return this.#commit();
-    draft.isSequential = false;
-    await this.#orLose(draft, draft.detach());
+  /** A program here has opened a log to read it. */
+  follow(): Promise<void> {
+    return this.inTurn(() => this.#publish("read"));
   }
 
   /** Begins the first version of a file that this mount has just created. */
   created({ identity }: Opener, upload: Upload, isAppended: boolean): void {
-    this.#draft = new Draft(this.#parts, this.node, identity, upload);
-    this.#draft.isAppendOnly = isAppended;
+    const order = isAppended ? "appended" : "sequential";
+    const state = { kind: "new", order, creation: null, upload } as const;
+    this.#draft = new Draft(this.#parts, this.node, identity, state);
     this.#wasEmptied = true;
-    this.#creator = identity;
-    this.#touch();
-    this.#commitLater(this.#draft);
+    this.#firstContent.begin(identity);
+    this.#startTimer();
   }
 
   /** @returns false unless the commit of a new file is going to set the attributes */
   defer({ key }: Identity, change: PosixAttributes): Promise<boolean> {
-    return this.inTurn(async () => {
-      const draft = this.#draft;
-      if (draft?.mayDefer !== true || draft.author.key !== key) return false;
-      draft.defer(change, this.status);
-      return true;
-    });
+    return this.inTurn(
+      async () => this.#draft?.author.key === key && this.#draft.defer(change, this.status),
+    );
   }
 
   /** Precedes a call whose answer depends on the deferred attributes, or that changes them. */
@@ -396,29 +347,28 @@ export class OpenFile implements OpenVersion {
     return this.inTurn(async () => {
       const draft = this.#draft;
       if (draft?.attributes === undefined || this.isRemoved) return;
-      if (draft.attributes.mtime !== undefined) return this.#commit(); // or it outlasts later writes
+      if (draft.attributes.mtime !== undefined) return this.#publish("close"); // or it outlasts later writes
       const { view } = this.#parts;
       const askedAt = view.nodes.tick();
       this.observe(await draft.sendAttributes(this.status), askedAt);
-      draft.attributes = undefined;
       view.changed(this.node);
     });
   }
 
   /** The writes of a later open are no part of the first content, once that is committed. */
   noteLaterWriter(): void {
-    if (!this.#isUnfinished && this.status.lengthBytes > 0) this.#confirm();
+    if (!this.isUnfinished && this.status.lengthBytes > 0) this.#firstContent.confirm();
   }
 
   /** For O_TRUNC. An empty file, as from mktemp(1), has its first content still to come. */
   async empty(opener: Opener): Promise<void> {
     const isBlank = this.status.isCompleted && this.lengthBytes === 0 && this.node.openCount === 1;
-    if (isBlank) this.#creator = opener.identity;
+    if (isBlank) this.#firstContent.begin(opener.identity);
     await this.truncate(opener, 0);
   }
 
-  #draftOf({ identity }: Opener): Draft {
-    this.#draft ??= new Draft(this.#parts, this.node, identity);
+  #draftOf({ identity }: Opener, state = emptyPatch()): Draft {
+    this.#draft ??= new Draft(this.#parts, this.node, identity, state);
     this.#draft.touch(identity);
     return this.#draft;
   }
@@ -436,79 +386,73 @@ export class OpenFile implements OpenVersion {
     unique: number,
   ): Promise<void> {
     if (unique < 0 && -unique === this.#lastWrite) return Promise.resolve();
-    const isSentAtOnce = this.#turnCount === 0 && this.#streamAt(offsetBytes) !== null;
-    const bytes = isSentAtOnce ? data : copyOf(data);
+    const stream = this.#turnCount === 0 ? this.#draft?.streamAt(offsetBytes) : null;
+    const bytes = stream && offsetBytes + data.length <= stream.retainedBytes ? data : copyOf(data);
     return this.inTurn(async () => {
-      this.#isWriting = true;
+      this.#activity = "writing";
       try {
         await this.#write(opener, offsetBytes, bytes, isAppended);
         if (isAppended) this.#lastWrite = Math.abs(unique);
       } finally {
-        this.#isWriting = false;
+        this.#activity = "idle";
       }
     });
   }
 
-  #streamAt(offsetBytes: number): Upload | null {
-    const draft = this.#draft;
-    const isNext = draft?.stream?.lengthBytes === offsetBytes && draft.buffer.endsBy(offsetBytes);
-    // A program that has gone back once is likely to do so again, which is cheaper in the spool.
-    return isNext && draft.isSequential ? draft.stream : null;
-  }
-
   async #write(
     opener: Opener,
-    offsetBytes: number,
+    offset: number,
     bytes: Uint8Array,
     isAppended: boolean,
   ): Promise<void> {
-    // As part of a patch, appended bytes could overwrite those of other hosts.
-    const mixes = this.#draft?.isWhole === false && this.hasOnlyAppends !== isAppended;
-    if (mixes) await this.#commit({ isEarly: true });
-    const at = isAppended ? this.lengthBytes : offsetBytes;
-    if (at !== offsetBytes) this.#dropPages();
+    if (this.#draft?.isWhole === false && this.hasOnlyAppends !== isAppended)
+      await this.#publish("mixedWrite");
+    const at = isAppended ? this.lengthBytes : offset;
+    if (at !== offset) this.#dropPages();
     this.#checkHole(at);
-    const draft = this.#draftOf(opener);
-    if (at !== this.lengthBytes) draft.noteSeek(at, at + bytes.length);
-    draft.isAppendOnly &&= isAppended;
-    this.#commitLater(draft);
-    const stream = this.#streamAt(at);
-    if (stream !== null) return this.#orLose(draft, stream.append(bytes));
-    const mayDrain = draft.buffer.usedBytes > 0 && !this.isRemoved;
+    const draft = this.#draftOf(opener, isAppended ? APPEND : emptyPatch());
+    const where = isAppended ? "appended" : at === this.lengthBytes ? "end" : "elsewhere";
+    draft.noteWrite(at, at + bytes.length, where);
+    this.#startTimer();
+    const stream = draft.streamAt(at);
+    if (stream === null || at + bytes.length > stream.retainedBytes) {
+      const isWritten = await this.#writeLocally(draft, at, bytes);
+      if (!isWritten) return this.#write(opener, offset, bytes, isAppended);
+    }
+    if (stream !== null) await this.#orLose(draft, draft.writeToStream(stream, bytes));
+    // A program that also reads may come back to its bytes, which is cheaper in the spool.
+    const isEager = this.#mayStream(draft) && !opener.reads;
+    const limitBytes = stream?.copyBytesMax ?? (isEager ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX);
+    const isFull = draft.extents.localBytes >= Math.max(limitBytes, MEMORY_BYTES_MAX);
+    if (isFull && draft.isInOrder && !this.isRemoved) await this.#drain(draft);
+  }
+
+  /** @returns false if it had to drain the draft instead */
+  async #writeLocally(draft: Draft, offsetBytes: number, bytes: Uint8Array): Promise<boolean> {
+    const mayDrain = draft.extents.localBytes > 0 && !this.isRemoved;
     try {
-      await draft.buffer.write(at, bytes);
+      await draft.writeLocally(offsetBytes, bytes);
+      return true;
     } catch (error) {
       this.#dropPages();
       if (!mayDrain || fuseErrorOf(error).code !== "ENOSPC") throw error;
       await this.#drain(draft);
-      return this.#write(opener, offsetBytes, bytes, isAppended);
+      return false;
     }
-    // A program that also reads may come back to its bytes, which is cheaper in the spool.
-    const limitBytes =
-      this.#mayStream(draft) && !opener.reads ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX;
-    if (draft.isSequential && draft.buffer.usedBytes >= limitBytes && !this.isRemoved)
-      await this.#drain(draft);
   }
 
   /** Also for a program whose first write comes after the commit of the empty file. */
-  #mayStream(draft: Draft): boolean {
-    return (
-      draft.isWhole || (this.#wasEmptied && this.status.lengthBytes === 0 && !draft.isAppendOnly)
-    );
-  }
-
-  /** Empties the buffer into the cluster. */
-  async #drain(draft: Draft): Promise<void> {
+  #mayStream({ isWhole, state, extents }: Draft): boolean {
+    const isFirst = state.kind === "patch" && this.#wasEmptied && this.status.lengthBytes === 0;
     // Other hosts may be filling the holes of a patch.
-    const isOwn = draft.isWhole || draft.buffer.isDense;
-    if (this.#mayStream(draft) && isOwn && draft.hasTail)
-      return this.#orLose(draft, draft.streamTail());
-    if (!draft.isWhole && this.#onlyGrows(draft)) return this.#commit({ isEarly: true });
-    await answering(draft.spill(), { NOT_FOUND: "ESTALE" });
+    return isWhole || (isFirst && extents.writtenBytes === extents.writtenEndBytes);
   }
 
-  #onlyGrows(draft: Draft): boolean {
-    return draft.isSequential && this.#mayBeFollowed(draft);
+  /** Moves local bytes to the cluster. */
+  async #drain(draft: Draft): Promise<void> {
+    if (this.#mayStream(draft) && draft.hasTail) return this.#orLose(draft, draft.streamTail());
+    await this.#publish("fullSpool");
+    if (this.#draft === draft) await answering(draft.spill(), { NOT_FOUND: "ESTALE" });
   }
 
   /** Holes are stored as zeros. */
@@ -519,10 +463,9 @@ export class OpenFile implements OpenVersion {
   truncate(opener: Opener, lengthBytes: number): Promise<void> {
     return this.inTurn(async () => {
       this.#checkHole(lengthBytes);
-      const draft = this.#draftOf(opener);
-      await draft.truncate(lengthBytes);
+      await this.#draftOf(opener).truncate(lengthBytes);
       this.#wasEmptied ||= lengthBytes === 0;
-      this.#commitLater(draft);
+      this.#startTimer();
     });
   }
 
@@ -530,71 +473,82 @@ export class OpenFile implements OpenVersion {
   allocate(opener: Opener, endBytes: number): Promise<void> {
     return this.inTurn(async () => {
       if (endBytes <= this.lengthBytes) return;
-      const draft = this.#draftOf(opener);
-      draft.extend(endBytes);
-      this.#commitLater(draft);
+      this.#draftOf(opener).extend(endBytes);
+      this.#startTimer();
     });
   }
 
-  /** A timer may only add bytes to a file. It never replaces the old version by a partial one. */
-  #mayBeFollowed(draft: Draft): boolean {
-    // Other hosts may wait to fill the holes of a new file.
-    if (draft.isNew) return draft.isSequential || !draft.hasOverwritten || draft.hasHoles;
-    const isRewrite = draft.isWhole && this.status.lengthBytes > 0;
-    return draft.isSequential && (!isRewrite || this.#parts.followsRewrites);
-  }
-
-  /** Shows a log to other hosts. A file that grows fast, or is large, waits for its close. */
-  #commitLater(draft: Draft): void {
-    // The write that follows may leave a hole in a new file.
-    if (this.#timer !== undefined || !(draft.isNew || this.#mayBeFollowed(draft))) return;
-    const beforeBytes = this.lengthBytes;
-    const commit = async () => {
+  #startTimer(): void {
+    const draft = this.#draft;
+    if (draft === null || this.#timer !== undefined) return;
+    const [beforeBytes, overwriteCount] = [this.lengthBytes, draft.overwriteCount];
+    const fire = async () => {
       if (this.#draft !== draft) return;
       this.#timer = undefined;
-      if (!this.#mayBeFollowed(draft)) return;
-      if (draft.isWhole && !draft.isAppendOnly) {
-        if (this.lengthBytes > SPOOLED_BYTES_MAX) return;
-        if (this.lengthBytes - beforeBytes > MEMORY_BYTES_MAX) return this.#commitLater(draft);
-      }
-      await this.#commit({ isEarly: true });
+      const isFast = this.lengthBytes - beforeBytes > MEMORY_BYTES_MAX;
+      const isOverwritten = draft.overwriteCount > overwriteCount;
+      await this.#publish("timer", { isFast, isOverwritten });
+      // The next interval may be calm, and have no write that starts the timer.
+      if (isFast || isOverwritten) this.#startTimer();
     };
-    const run = () => void this.inTurn(commit).catch(() => undefined); // `onLost` has reported it
-    this.#timer = setTimeout(
-      run,
-      draft.isAppendOnly ? APPENDED_MS : this.#parts.commitIntervalMs,
-    ).unref();
+    const run = () => void this.inTurn(fire).catch(() => undefined); // `onLost` has reported it
+    const delayMs = this.hasOnlyAppends ? APPENDED_MS : this.#parts.commitIntervalMs;
+    this.#timer = setTimeout(run, delayMs).unref();
   }
 
   /** @param options `isMidway`: a copy of its writer's descriptor may still be open */
   commit({ isMidway = false } = {}): Promise<void> {
     return this.inTurn(async () => {
-      if (this.#isUnfinished) await this.#markUnfinished();
-      await this.#commit();
-      if (!isMidway) this.#confirm();
+      await this.#markIfLost();
+      await this.#publish("close");
+      if (!isMidway) this.#firstContent.confirm();
     });
   }
 
-  /** @param options `isEarly`: no program has asked for it */
-  async #commit({ isEarly = false } = {}): Promise<void> {
+  /** The mount ends while a program writes. */
+  stop(): Promise<void> {
+    return this.inTurn(() => this.#publish("stop"));
+  }
+
+  /** @param interval what the writes have done since the timer was started */
+  async #publish(
+    trigger: Trigger,
+    interval = { isFast: false, isOverwritten: false },
+  ): Promise<void> {
     const draft = this.#draft;
     if (draft === null || this.isRemoved) return;
-    invariant(this.#turnCount > 0, "a commit holds the file's lock");
-    const { node } = this;
-    const { view } = this.#parts;
-    const defers = isEarly && (await this.#isWriteThrough(draft.author));
+    invariant(this.#turnCount > 0, "a publication holds the file's lock");
+    const facts = {
+      kind: draft.state.kind,
+      order: interval.isOverwritten ? "overwriting" : draft.state.order,
+      // A file that has its final time is not going to be filled.
+      hasHoles: draft.extents.writtenBytes < this.lengthBytes && !draft.attributes?.mtime,
+      isStreamed: draft.isStreamed,
+      isSlow: !interval.isFast && this.lengthBytes <= SPOOLED_BYTES_MAX,
+      hidesOldBytes: this.status.lengthBytes > 0 && !this.#parts.followsRewrites,
+    };
+    const publication = publicationOf(facts, trigger);
+    if (publication === "aside") await this.#orLose(draft, this.#saveAside(draft));
+    else if (publication !== "nothing") await this.#commit(draft, publication, trigger);
+  }
+
+  async #commit(draft: Draft, part: "all" | "empty", trigger: Trigger): Promise<void> {
+    const [{ node }, { view }] = [this, this.#parts];
+    const defers = EARLY.includes(trigger) && (await this.#isWriteThrough(draft.author));
     this.awaitsStore ||= defers;
     const hasPages = node.pagesVersion === versionOf(this.status);
+    const isLog = this.hasOnlyAppends;
     this.#statusAt = Number.POSITIVE_INFINITY;
     this.#record();
     this.#parts.recorder.flush();
-    const commit = draft.commit(this.status, defers ? { writeType: "ASYNC_THROUGH" } : {});
+    const options = defers ? DEFERRED : {};
+    const commit = draft[part === "all" ? "commit" : "commitEmpty"](this.status, options);
     const { status, isMerged } = await this.#orLose(draft, commit);
     view.changed(node);
     this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);
     // Other hosts may share a log, or have written to the file.
-    if (status.lengthBytes > 0 && (isMerged || draft.isAppendOnly)) this.#confirm();
-    const closing = this.#dropDraft();
+    if (status.lengthBytes > 0 && (isMerged || isLog)) this.#firstContent.confirm();
+    const closing = part === "all" && this.#dropDraft();
     if (isMerged || !hasPages) this.#dropPages();
     else node.pagesVersion = versionOf(status);
     await closing;
@@ -639,8 +593,8 @@ export class OpenFile implements OpenVersion {
   async catchUp(identity: Identity): Promise<void> {
     const { view, kernel } = this.#parts;
     await this.inTurn(async () => {
-      await this.#commit();
-      this.#confirm();
+      await this.#publish("close");
+      this.#firstContent.confirm();
       const now = this.isRemoved ? null : await view.refresh(identity, this.node);
       if (now !== null) this.adopt(now.status, view.nodes.tick());
     });
@@ -661,8 +615,7 @@ export class OpenFile implements OpenVersion {
   ): Promise<void> {
     const { view, spool } = this.#parts;
     return this.inTurn(async () => {
-      // The blocks of a new file go with its name.
-      if (this.#draft?.stream || this.#draft?.base) await this.#commit();
+      await this.#publish("unlink");
       // Without room, they last as long as the cache has them.
       if (reader !== undefined && this.status.linkCount === 1)
         await this.readerOf(reader.client)
@@ -678,21 +631,14 @@ export class OpenFile implements OpenVersion {
     });
   }
 
-  /** The mount ends while a program writes: the file stays, and the draft goes beside it. */
-  abandon(): Promise<void> {
-    return this.inTurn(async () => {
-      const draft = this.#draft;
-      if (draft !== null && !this.isRemoved) await this.#orLose(draft, this.#saveUnfinished(draft));
-    });
-  }
-
-  async #saveUnfinished(draft: Draft): Promise<never> {
+  /** The file stays, and the draft goes beside it. */
+  async #saveAside(draft: Draft): Promise<never> {
     let message = "The mount was stopped while a program was writing the file";
     if (this.lengthBytes > 0) {
       const client = await this.clientOf(draft.author);
       await this.#parts.view.refresh(draft.author, this.node);
       const path = unfinishedPath(this.node.foundAt ?? this.node.path, Date.now());
-      await draft.saveAs(client, path, this.readerOf(client), this.status.mode);
+      await draft.saveAs(client.files, path, this.readerOf(client), this.status.mode);
       message += `. The new bytes are in ${path}`;
     }
     throw new RockpoolError("CANCELLED", message);

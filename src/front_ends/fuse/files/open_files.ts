@@ -46,6 +46,7 @@ function modeOf(flags: number) {
     writes: access !== OPEN_MODE.READ_ONLY || truncates,
     truncates,
     appends: (flags & OPEN_MODE.APPEND) !== 0,
+    isExclusive: (flags & OPEN_MODE.EXCLUSIVE) !== 0,
   };
 }
 
@@ -180,7 +181,7 @@ export class OpenFiles {
   /** The file with all that any host has committed so far. */
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
     const open = this.#byNode.get(node.id)?.file;
-    if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
+    if (open?.hasOnlyAppends === true && mode.reads) await open.follow().catch(() => undefined);
     if (open?.deferred !== undefined) await open.sendDeferred();
     let isOvertaken = false;
     const find = async () => {
@@ -270,6 +271,7 @@ export class OpenFiles {
       change,
       failure: null,
       isDirect: mode.appends && !reads,
+      isExclusive: mode.isExclusive,
       isReleased: false,
     };
     if (created !== null) file.created(handle, created, mode.appends);
@@ -300,7 +302,7 @@ export class OpenFiles {
     await checkStorable(view, actor, parent, name);
     const upload = await view.address
       .byName(await view.announcing(actor, parent, name), [parent], (files) =>
-        Upload.begin(files, childPath(parent.path, name), { mode: mode & 0o7777 }),
+        Upload.begin(files, childPath(parent.path, name), { mode: mode & 0o7777 }, actor.identity),
       )
       .catch((error: unknown) => {
         if (isRockpoolError(error, "ALREADY_EXISTS") && (flags & OPEN_MODE.EXCLUSIVE) === 0)
@@ -478,6 +480,8 @@ export class OpenFiles {
       const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
       await this.locks.release(handle);
       await commit;
+      if (hasLostWrites(handle) && !this.hasLostWrites(file.node))
+        await file.closeLost(handle.identity, handle.isExclusive);
     } finally {
       this.#handles.delete(number);
       this.#parts.recorder.touch("handles", number);
@@ -553,7 +557,7 @@ export class OpenFiles {
       const isMidway = [...handles].some(
         ({ change }) => change === "opened" || change === "written",
       );
-      await (isMidway && !file.hasOnlyAppends ? file.abandon() : file.commit());
+      await (isMidway ? file.stop() : file.commit());
     };
     await Promise.allSettled([...this.#byNode.values()].map(end)); // failures are logged
   }

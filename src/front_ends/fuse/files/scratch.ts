@@ -8,7 +8,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, statfsSync } from "node:fs";
 import { type FileHandle, open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { RockpoolError } from "../../../base/common/errors.ts";
@@ -18,7 +18,6 @@ import type { SavedScratch } from "../recovery/rows.ts";
 
 const MiB = 1024 * 1024;
 export const MEMORY_BYTES_MAX = MiB;
-const CHUNK_BYTES = MiB;
 
 /** The folder of the local files, and how much they may take together. */
 export class Spool {
@@ -34,13 +33,16 @@ export class Spool {
     this.limitBytes = limitBytes;
   }
 
-  get roomBytes(): number {
-    return this.limitBytes - this.#usedBytes;
+  /** Half of what both its limit and its disk leave. */
+  spareBytes(): number {
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    const { bavail, bsize } = statfsSync(this.#folder);
+    return Math.min(this.limitBytes - this.#usedBytes, bavail * bsize) / 2;
   }
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED */
   take(bytes: number): void {
-    if (bytes > this.roomBytes)
+    if (bytes > this.limitBytes - this.#usedBytes)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
         `Files that are being changed would take more than ${this.limitBytes} bytes in ${this.#folder}`,
@@ -122,10 +124,6 @@ export class Scratch {
     this.#takenBytes = lengthBytes;
   }
 
-  get isInMemory(): boolean {
-    return this.#file === null;
-  }
-
   async #makeRoom(lengthBytes: number): Promise<void> {
     if (this.#file === null && lengthBytes <= MEMORY_BYTES_MAX) {
       if (lengthBytes <= this.#memory.length) return;
@@ -171,6 +169,7 @@ export class Scratch {
 
   /** Drops the end, and gives its share of the spool back. */
   async shrink(lengthBytes: number): Promise<void> {
+    if (lengthBytes === 0) return this.close();
     await this.truncate(Math.min(lengthBytes, this.#lengthBytes));
     const freedBytes = Math.max(0, this.#takenBytes - this.#lengthBytes);
     this.#spool.giveBack(freedBytes);
@@ -213,11 +212,6 @@ export class Scratch {
     }
     // The rest of a file that was made longer and never written.
     return into.fill(0, filled);
-  }
-
-  async *chunks(): AsyncGenerator<Uint8Array, void, undefined> {
-    for (let at = 0; at < this.#lengthBytes; at += CHUNK_BYTES)
-      yield await this.read(at, CHUNK_BYTES);
   }
 
   async close(): Promise<void> {

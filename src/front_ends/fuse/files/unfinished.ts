@@ -1,9 +1,8 @@
 /**
  * Keeps a file that its program could not finish from passing for complete.
  *
- * If a crash has lost some of a file's first content, the file keeps its name, and gets the empty
- * extended attribute `rockpool.unfinished`. The masters drop that with the next change of its
- * bytes.
+ * If a crash has lost some of a file's first content, it gets the empty extended attribute
+ * `rockpool.unfinished`. The masters drop that with the next change of its bytes.
  * @module
  */
 

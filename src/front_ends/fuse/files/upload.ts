@@ -4,45 +4,63 @@
  * @module
  */
 
+import { InvariantError } from "../../../base/common/invariant.ts";
 import { CHUNK_BYTES } from "../../../base/common/limits.ts";
 import { type FileStatus, storesInUfs } from "../../../client/file_status.ts";
 import type { CreateFileOptions, FileSystem, Patch } from "../../../client/file_system.ts";
 import type { Publication } from "../../../client/master_options.ts";
 import type { Guard } from "../../../client/session/guard.ts";
 import { closed } from "../../../client/write/closed.ts";
-import type { DetachedFile } from "../../../client/write/detached_file.ts";
 import type { FileOutStream } from "../../../client/write/file_out_stream.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
 import { Gatherer } from "../../../data_plane/gatherer.ts";
 import { Payload } from "../../../data_plane/payload.ts";
-import type { Base, WriteBuffer } from "./write_buffer.ts";
+import type { Identity } from "../host/identities.ts";
+import type { SavedLease } from "../recovery/rows.ts";
+import { changedMsOf } from "./deferred_attributes.ts";
+import type { Bytes } from "./extents.ts";
+import type { Spool } from "./scratch.ts";
 
-export class Upload {
+export class Upload implements Bytes {
   /** True for the first version of a new file, which has its name from the start. */
   readonly isNamed: boolean;
+  /** The user of its lease. */
+  readonly holder: Identity;
   lengthBytes = 0;
+  /** Workers keep the bytes up to here. The draft must keep a copy of the rest. */
+  retainedBytes = Number.POSITIVE_INFINITY;
+  /** The share of the spool for that copy. */
+  copyBytesMax = Number.POSITIVE_INFINITY;
+  /** The program has changed bytes that are sent. */
+  isOutdated = false;
   /** Others have replaced the version before its publication was answered. */
   isReplaced = false;
   readonly #out: FileOutStream;
   readonly #piece = new Gatherer(CHUNK_BYTES);
-  #isRetained = false;
+  readonly #begunMs = performance.now();
   #isDiscarded = false;
   #sending: Promise<void> = Promise.resolve();
 
-  private constructor(out: FileOutStream, isNamed: boolean) {
+  private constructor(out: FileOutStream, isNamed: boolean, holder: Identity) {
     this.#out = out;
     this.isNamed = isNamed;
+    this.holder = holder;
     out.on("error", () => undefined); // the next write or the publication reports it
   }
 
   /** @param files its guard counts only for the creation */
-  static async begin(files: FileSystem, path: string, options: CreateFileOptions): Promise<Upload> {
+  static async begin(
+    files: FileSystem,
+    path: string,
+    options: CreateFileOptions,
+    holder: Identity,
+  ) {
     let guard: Guard | null = null;
     const out = await files
       .guarded(() => guard)
       .createFile(path, { isRecursive: false, ...options });
     guard = {};
-    return new Upload(out, options.isRewrite !== true);
+    return new Upload(out, options.isRewrite !== true, holder);
   }
 
   /** At the creation. */
@@ -54,22 +72,40 @@ export class Upload {
     return storesInUfs(this.#out.writeType);
   }
 
-  /** Its blocks are in the cache only for the sake of `detach`. */
-  get hasSurplusBlocks(): boolean {
-    return this.#isRetained && this.#out.writeType === "THROUGH";
+  /** The leader's last whole millisecond, since others may still make a change in this one. */
+  get leaderMs(): number {
+    return changedMsOf(this.status) + Math.floor(performance.now() - this.#begunMs) - 1;
   }
 
-  /** See `FileOutStream.retainBlocks`. */
-  retainBlocks(): void {
-    this.#isRetained = true;
-    this.#out.retainBlocks();
+  /** Its blocks are in the cache only for the sake of `detach`. */
+  get hasSurplusBlocks(): boolean {
+    return this.retainedBytes > 0 && Number.isFinite(this.retainedBytes);
+  }
+
+  /** Lets a write-through be detached. THROUGH evicts nothing for that. Precedes the first byte. */
+  async retain(spool: Spool): Promise<void> {
+    if (this.#out.writeType === "CACHE_THROUGH") this.#out.retainBlocks();
+    if (this.#out.writeType !== "THROUGH") return;
+    this.retainedBytes = await this.#out.retainInFreeSpace();
+    this.copyBytesMax = spool.spareBytes();
+  }
+
+  allowOverflow(options?: { readonly isSpareOnly: boolean }): void {
+    if (!this.isWriteThrough) this.#out.retainBlocks(options);
+  }
+
+  noteChange(offsetBytes: number): void {
+    this.isOutdated ||= offsetBytes < this.lengthBytes;
+  }
+
+  read(): never {
+    throw new InvariantError("a stream is detached before it is read");
   }
 
   /** See `FileOutStream.detach`. */
-  async detach(): Promise<DetachedFile> {
-    await this.#sendPiece();
-    await this.#sending;
-    return this.#out.detach();
+  async detach(): Promise<SavedLease> {
+    await this.#flush();
+    return { ...(await this.#out.detach()), holder: this.holder };
   }
 
   /** @param bytes are copied before this returns its promise */
@@ -82,18 +118,18 @@ export class Upload {
   }
 
   /** Sends the bytes that follow those sent so far. */
-  async fill(
-    buffer: WriteBuffer,
-    base: Base,
-    endBytes = buffer.lengthOver(base.lengthBytes),
-  ): Promise<void> {
+  async fill(file: Bytes, endBytes = file.lengthBytes): Promise<void> {
     const startBytes = this.lengthBytes;
     this.lengthBytes = Math.max(startBytes, endBytes);
     await this.#sendPiece();
-    for (let at = startBytes; at < this.lengthBytes; at += CHUNK_BYTES)
-      await this.#send(
-        Payload.of(await buffer.read(base, at, Math.min(CHUNK_BYTES, endBytes - at))),
-      );
+    for (let at = startBytes; at < endBytes; at += CHUNK_BYTES)
+      for (const bytes of await file.read(at, Math.min(CHUNK_BYTES, endBytes - at)))
+        await this.#send(Payload.of(bytes));
+  }
+
+  async #flush(): Promise<void> {
+    await this.#sendPiece();
+    await this.#sending;
   }
 
   async #sendPiece(): Promise<void> {
@@ -118,15 +154,13 @@ export class Upload {
 
   /** See `FileOutStream.amend`. */
   async amend(patch: Patch): Promise<boolean> {
-    await this.#sendPiece();
-    await this.#sending;
+    await this.#flush();
     return this.#out.amend(patch);
   }
 
   /** May be called again after a rejection. */
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
-    await this.#sendPiece();
-    await this.#sending;
+    await this.#flush();
     const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
     this.isReplaced = published === null;

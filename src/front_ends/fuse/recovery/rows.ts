@@ -30,12 +30,16 @@ export type SavedScratch = { readonly content: Uint8Array | string; readonly len
 
 export type SavedLease = DetachedFile & { readonly holder: Identity };
 
+export type Range = { readonly start: number; readonly end: number };
+/** Bytes of a file. `position` is that of the first one in their source. */
+export type ExtentOf<Source> = Range & { readonly source: Source; readonly position: number };
+
 export type SavedBuffer = {
   readonly scratch: SavedScratch;
   readonly pages: ReadonlyMap<number, number>;
-  /** Each with the positions of the pages that are spilled to it. */
+  /** Only from release 0.6.0: each with the positions of the pages that are spilled to it. */
   readonly segments?: readonly (readonly [SavedLease, ReadonlyMap<number, number>])[];
-  readonly ranges: readonly { readonly start: number; readonly end: number }[];
+  readonly ranges: readonly Range[];
   readonly truncatedBytes: number;
   readonly lengthMinBytes: number;
 };
@@ -54,6 +58,8 @@ export type SavedDraft = {
   readonly base?: SavedLease | "creation" | undefined;
   /** The lease of a new file, which holds its name. */
   readonly creation?: SavedLease | undefined;
+  /** The leased bytes, unless `base` can describe them. */
+  readonly extents?: readonly ExtentOf<SavedLease>[];
   readonly attributes?: NewAttributes;
 };
 
@@ -68,6 +74,10 @@ export type FileRow = {
   readonly draft: SavedDraft | "volatile" | null;
   /** In place of `draft`, which is "volatile" then for builds that could not read its leases. */
   readonly leasedDraft?: SavedDraft | undefined;
+  /** The same, for a draft with `extents`. */
+  readonly extentDraft?: SavedDraft | undefined;
+  /** A handover now would save a draft with leases, which older builds can lose. */
+  readonly needsLeases?: boolean;
   /** The last append request that `status` or a saved draft contains. */
   readonly lastWrite: number;
   /** The bytes of a removed file. */
@@ -81,6 +91,7 @@ export type HandleRow = {
   readonly reads: boolean;
   readonly writes: boolean;
   readonly isDirect: boolean;
+  readonly isExclusive?: boolean;
   readonly isReleased: boolean;
   readonly request?: number | undefined;
   readonly change: "none" | "opened" | "mapped" | "written";

@@ -55,7 +55,7 @@ test("a torn last frame is ignored, and another version refused", (t) => {
     truncateSync(path, length);
     assert.equal(readStateLog(path).nodes.rows.get(1), "whole");
   }
-  writeFileSync(path, "RPMS\x02\0\0\0");
+  writeFileSync(path, "RPMS\x03\0\0\0");
   assert.throws(() => readStateLog(path), /this version can read/);
 });
 

@@ -7,14 +7,26 @@
  *     frame:   | length, 4 bytes | [table, key, row or undefined][] in V8's serialization format |
  *
  * The first frames are a snapshot. A torn last frame is ignored, since nothing has relied on it.
+ *
+ * `fuse restart` is refused by a build that cannot read the log. So the version is that which the
+ * next process needs: 2 while the row of a file has `needsLeases`, and else 1. Frames are the same.
  * @module
  */
-import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import { RockpoolError } from "../../../base/common/errors.ts";
-import type { Recorder, RowSource, SavedState, SavedTable, TableName } from "./rows.ts";
+import type { FileRow, Recorder, RowSource, SavedState, SavedTable, TableName } from "./rows.ts";
 
 const HEADER = Buffer.from("RPMS\x01\0\0\0", "latin1");
+const LEASES_HEADER = Buffer.from("RPMS\x02\0\0\0", "latin1");
 const LENGTH_BYTES = 4;
 /** The log is compacted when it exceeds twice its snapshot by this much. */
 export const SLACK_BYTES = 8 * 1024 * 1024;
@@ -63,11 +75,11 @@ function* changesIn(log: Buffer): Generator<Change> {
 /** @throws RockpoolError FAILED_PRECONDITION for another version of the format */
 export function readStateLog(path: string): SavedState {
   const log = readFileSync(path);
-  if (!HEADER.equals(log.subarray(0, HEADER.length)))
+  if (![HEADER, LEASES_HEADER].some((known) => known.equals(log.subarray(0, HEADER.length))))
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${path} is no state of a mount that this version can read`,
-      "Mount again",
+      "Close the files that are being written and try again, or mount again",
     );
   const table = <Row>(): SavedTable<Row> => ({ rows: new Map(), lastKey: 0 });
   const state: SavedState = {
@@ -93,6 +105,8 @@ export class StateLog implements Recorder {
   readonly #path: string;
   readonly #onFailure: (error: unknown) => void;
   readonly #tables = new Map<TableName, Table>();
+  readonly #filesWithLeases = new Set<number>();
+  #header = HEADER;
   #descriptor: number | null = null;
   #isTouched = false;
   #remainingBytes = 0;
@@ -128,6 +142,7 @@ export class StateLog implements Recorder {
     try {
       const frame = frameOf(changes);
       writeFileSync(this.#descriptor, frame);
+      this.#updateHeader(this.#descriptor);
       this.#remainingBytes -= frame.length;
       if (this.#remainingBytes < 0) this.snapshot();
     } catch (error) {
@@ -140,12 +155,13 @@ export class StateLog implements Recorder {
     try {
       this.close();
       this.#descriptor = openSync(`${this.#path}.new`, "w", 0o600);
-      writeFileSync(this.#descriptor, HEADER);
+      writeFileSync(this.#descriptor, this.#header);
       this.#remainingBytes = SLACK_BYTES;
       for (const frame of framesOf(this.#collect(allKeysOf))) {
         writeFileSync(this.#descriptor, frame);
         this.#remainingBytes += frame.length;
       }
+      this.#updateHeader(this.#descriptor);
       renameSync(`${this.#path}.new`, this.#path);
       return true;
     } catch (error) {
@@ -154,9 +170,24 @@ export class StateLog implements Recorder {
     }
   }
 
+  #updateHeader(descriptor: number): void {
+    const header = this.#filesWithLeases.size > 0 ? LEASES_HEADER : HEADER;
+    if (header !== this.#header) writeSync(descriptor, header, 0, header.length, 0);
+    this.#header = header;
+  }
+
+  #noteFile(key: number, row: FileRow | undefined): void {
+    if (row?.needsLeases === true) this.#filesWithLeases.add(key);
+    else this.#filesWithLeases.delete(key);
+  }
+
   *#collect(keysOf: (table: Table) => Iterable<number>): Generator<Change> {
     for (const [name, table] of this.#tables) {
-      for (const key of keysOf(table)) yield [name, key, table.source.rowOf(key)];
+      for (const key of keysOf(table)) {
+        const row = table.source.rowOf(key);
+        if (name === "files") this.#noteFile(key, row as FileRow | undefined);
+        yield [name, key, row];
+      }
       if (table.touched.size > 0) table.touched.clear();
     }
     this.#isTouched = false;

@@ -34,6 +34,8 @@ import {
 const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_TRUNC, O_WRONLY } = constants;
 const REDIRECT = O_WRONLY | O_CREAT | O_TRUNC;
 const SPOOL_BYTES = 20 * CELL_BYTES;
+/** No program waits for a release, which may have to wait for two restarts of the mount. */
+const RELEASE_MS = 20_000;
 const REPORT = `${ROOT}/report`;
 
 /** Lets time pass between two calls of a program, or its mount's process end. */
@@ -128,13 +130,11 @@ export class Recovery implements Workload {
   }
 
   /** Only a crash excuses a failure. */
-  async #succeeds(name: string, call: Promise<unknown>): Promise<boolean> {
+  async #succeeds(name: string, call: Promise<unknown>, mayBeGone = false): Promise<boolean> {
     const outcome = await outcomeOf(call);
     this.#context.note(`${name}:${outcome}`);
-    assert.ok(
-      outcome === "ok" || (this.#hasCrashed && outcome === "EIO"),
-      `${name} gets ${outcome}`,
-    );
+    const isLoss = outcome === "EIO" || (mayBeGone && outcome === "ENOENT");
+    assert.ok(outcome === "ok" || (this.#hasCrashed && isLoss), `${name} gets ${outcome}`);
     return outcome === "ok";
   }
 
@@ -212,15 +212,31 @@ export class Recovery implements Workload {
     const [isClosed, isHeld] = [await closeCopy(), dice.chance(0.3)];
     if (!isHeld) await release();
     await pause();
-    const isMoved = isWritten && (await this.#succeeds("mv", this.#kernel.rename(path, REPORT)));
+    const moving = () => this.#succeeds("mv", this.#kernel.rename(path, REPORT), !isHeld);
+    const isMoved = isWritten && (await moving());
+    if (isHeld && !isMoved)
+      assert.ok(await cluster.auditor.exists(path), "an open file has lost its name");
     if (isHeld) await release();
     assert.ok(isMoved || !(isWritten && isClosed), "a closed file is gone");
     await this.#expect(REPORT, [isMoved ? content : this.#report]);
     if (isMoved) return;
-    assert.ok(await cluster.auditor.exists(path), "a recovered file has lost its name");
-    if (hasCommitted) await this.#expect(path, prefixesOf(EMPTY, content).slice(1));
+    const left = await this.#leftOf(path);
+    if (hasCommitted) await this.#expect(left, prefixesOf(EMPTY, content).slice(1));
     // It may never have been closed, and so need not be stored.
-    this.#contents.delete(path);
+    for (const name of [path, left]) this.#contents.delete(name);
+  }
+
+  /** Where a closed file is that has lost writes. Under its own name, no part of it can be read. */
+  async #leftOf(path: string): Promise<string> {
+    const { auditor } = this.#context.cluster;
+    await sleep(RELEASE_MS);
+    const names = (await libraryHost(auditor).list(ROOT)).map((name) => `${ROOT}/${name}`);
+    const [left, ...more] = names.filter((one) => one === path || one.startsWith(`${path}.`));
+    assert.ok(left !== undefined && more.length === 0, "a recovered file is gone");
+    const { xattr, lengthBytes } = await auditor.getStatus(left);
+    if (xattr.has("rockpool.unfinished"))
+      assert.equal(left === path, lengthBytes === 0, "a partial file passes for complete");
+    return left;
   }
 
   /** Streams a file, goes back to all of it, and overflows the spool. The store gets only its end. */

@@ -14,11 +14,13 @@ import {
   CELL_BYTES,
   type Content,
   cellsOf,
+  EMPTY,
   patched,
 } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";
 import type { Descriptor, Kernel } from "../front_ends/kernel.ts";
+import { COMMIT_INTERVAL_MS } from "../front_ends/mount_process.ts";
 import { type Host, libraryHost, mountHost } from "./hosts.ts";
 import {
   type Context,
@@ -29,7 +31,7 @@ import {
   withFault,
 } from "./workload.ts";
 
-const { O_CREAT, O_TRUNC, O_WRONLY } = constants;
+const { O_APPEND, O_CREAT, O_TRUNC, O_WRONLY } = constants;
 const WRITING = O_WRONLY | O_CREAT | O_TRUNC;
 const FAULTS = ["killLeader", "killWorker", "resetLeader", "lostReply", "outage"] as const;
 /** Enough for a mount to stream the file. */
@@ -46,6 +48,9 @@ async function writeCells(kernel: Kernel, file: Descriptor, content: Content, at
 export class WriteBack implements Workload {
   readonly steps: Steps = {
     archive: [4, () => this.#archive()],
+    record: [1, () => this.#record()],
+    logThrough: [1, () => this.#logThrough()],
+    fillHoles: [1, () => this.#fillHoles()],
     conflict: [4, () => this.#conflict()],
     renameDuringUpload: [1, () => this.#renameDuringUpload()],
     cutOffWorker: [1, () => this.#cutOffWorker()],
@@ -174,6 +179,57 @@ export class WriteBack implements Workload {
     assert.equal((await this.#files.getStatus(path)).mode, 0o755);
     await this.#untilStored(path, content);
     assert.deepEqual([...seen], [old, content], "the store has had a state that was never closed");
+  }
+
+  /** An overwritten new file is private, until it only grows again. */
+  async #record(): Promise<void> {
+    const { dice } = this.#context;
+    const [path, kernel] = [this.#newPath(), dice.pick([this.#kernel, this.#through])];
+    const [header, line] = [dice.version([1]), dice.version([1])];
+    const file = await kernel.open(path, WRITING);
+    for (const pass of [dice.version([1]), header]) await writeCells(kernel, file, pass, 0);
+    await sleep(3 * COMMIT_INTERVAL_MS);
+    assert.equal((await this.#files.getStatus(path)).isCompleted, false);
+    await writeCells(kernel, file, line, 1);
+    await sleep(2 * COMMIT_INTERVAL_MS);
+    assert.equal(await this.#library.read(path), header + line);
+    await kernel.close(file);
+  }
+
+  /** The store gets the lines of an open write-through late, so one worker must not be needed. */
+  async #logThrough(): Promise<void> {
+    const { dice } = this.#context;
+    const [path, kernel, lines] = [this.#newPath(), this.#through, dice.version([2])];
+    const file = await kernel.open(path, O_WRONLY | O_CREAT | O_APPEND);
+    for (const [at, line] of cellsOf(lines).entries()) {
+      await writeCells(kernel, file, line, at);
+      await eventually("a line is shown", async () => {
+        const { lengthBytes } = await this.#files.getStatus(path);
+        return lengthBytes === (at + 1) * CELL_BYTES;
+      });
+    }
+    const { isPersisted, blocks } = await this.#files.getStatus(path);
+    const count = blocks.at(-1)?.locations.length ?? 0;
+    assert.ok(isPersisted || count >= Math.min(2, dice.setup.workers), "one worker has the log");
+    await kernel.close(file);
+    assert.equal(this.#stored(path), lines);
+  }
+
+  /** Another host fills the hole of an open new file, and sees none of its unclosed bytes. */
+  async #fillHoles(): Promise<void> {
+    const { dice } = this.#context;
+    const path = this.#newPath();
+    const [first, second] = dice.shuffled([this.#kernel, this.#through]) as [Kernel, Kernel];
+    const head = dice.version([1, STREAMED_CELLS]);
+    const [middle, tail, holeCell] = [dice.version([1]), dice.version([1]), cellsOf(head).length];
+    const file = await first.open(path, WRITING);
+    await writeCells(first, file, head, 0);
+    await writeCells(first, file, tail, holeCell + 1);
+    await sleep(3 * COMMIT_INTERVAL_MS);
+    assert.equal(await this.#library.read(path), EMPTY);
+    await second.using(path, O_WRONLY, (theirs) => writeCells(second, theirs, middle, holeCell));
+    await first.close(file);
+    await this.#untilStored(path, head + middle + tail);
   }
 
   async #conflict(): Promise<void> {

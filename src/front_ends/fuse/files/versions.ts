@@ -1,0 +1,160 @@
+/**
+ * The calls by which one user makes new versions of an open file, wherever that has moved.
+ * @module
+ */
+
+import { hasReason, ignoring, isRockpoolError } from "../../../base/common/errors.ts";
+import { typeByExtension } from "../../../base/common/media_types.ts";
+import { xattrOfHeaders } from "../../../base/common/object_headers.ts";
+import type { NewAttributes } from "../../../base/common/posix.ts";
+import { sleep } from "../../../base/world/waiting.ts";
+import type { FileStatus } from "../../../client/file_status.ts";
+import type { CreateFileOptions, EditOptions, FileSystem } from "../../../client/file_system.ts";
+import { writeReplayable } from "../../../client/write/small_files.ts";
+import type { Identity } from "../host/identities.ts";
+import { FuseError } from "../kernel/errno.ts";
+import { isSameContent } from "../names/addressing.ts";
+import { SYNCED } from "../names/external_writes.ts";
+import type { Node } from "../names/nodes.ts";
+import type { View } from "../names/view.ts";
+import { hasAttributes } from "./deferred_attributes.ts";
+import type { Bytes, Extents } from "./extents.ts";
+import { Upload } from "./upload.ts";
+import { VersionReader } from "./version_reader.ts";
+
+/** An edit waits this long for the host that has just created the file. */
+const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
+
+/** `isMerged`: the file also has changes of others, which the kernel's pages lack. */
+export type Committed = { readonly status: FileStatus; readonly isMerged: boolean };
+
+/** `dropsHeaders`: the object gets a type by its name, not the headers of its last version. */
+export type Staging = CreateFileOptions & { readonly dropsHeaders?: boolean };
+
+/** `staging` is for a whole version, if the file cannot be edited. */
+type Editing = EditOptions & { readonly isAppend: boolean; readonly staging: Staging };
+
+/** All blocks of an edit must fit into the cache, while a whole version can overflow. */
+function needsRewrite(error: unknown): boolean {
+  const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
+  return isFull || hasReason(error, "NOT_EDITABLE");
+}
+
+export class Versions {
+  readonly author: Identity;
+  /** The session of the locks under which the bytes were written. */
+  fence: bigint | undefined;
+  readonly #view: View;
+  readonly #node: Node;
+
+  constructor(view: View, node: Node, author: Identity) {
+    this.#view = view;
+    this.#node = node;
+    this.author = author;
+    this.fence = view.cluster.fenceOf(author);
+  }
+
+  #begin(begin: (files: FileSystem, path: string, holder: Identity) => Promise<Upload>) {
+    const { cluster, address } = this.#view;
+    return cluster.asOpener(this.author, (holder) =>
+      address.byIdentity(holder, this.#node, (files, path) => begin(files, path, holder)),
+    );
+  }
+
+  /** Opens a next version. */
+  stage({ dropsHeaders, ...options }: Staging): Promise<Upload> {
+    return this.#begin(async (files, path, holder) => {
+      const headers = dropsHeaders ? { xattr: xattrOfHeaders(typeByExtension(path)) } : {};
+      return Upload.begin(files, path, { isRewrite: true, ...headers, ...options }, holder);
+    });
+  }
+
+  /** Opens a version that only holds bytes, and is never published. */
+  stageSpill(): Promise<Upload> {
+    return this.#begin(async (files, path, holder) => {
+      const usual = await files.writeTypeAt(path);
+      const writeType = usual === "MUST_CACHE" ? usual : "ASYNC_THROUGH";
+      const upload = await Upload.begin(files, path, { isRewrite: true, writeType }, holder);
+      upload.allowOverflow({ isSpareOnly: usual === "THROUGH" });
+      return upload;
+    });
+  }
+
+  /** @param replaced the only version that may be replaced @param attributes of a new file */
+  async publish(upload: Upload, replaced?: FileStatus, attributes?: NewAttributes) {
+    const [{ cluster, address }, node, sessionId] = [this.#view, this.#node, this.fence];
+    const publishAt = (_: FileSystem, path: string) => {
+      const ifUnchanged = replaced && [{ path, id: replaced.id, revision: replaced.revision }];
+      const guard = { sessionId, nodes: [{ path, nodeId: node.nodeId }] };
+      return upload.publish(guard, { path, ...(ifUnchanged && { ifUnchanged }) });
+    };
+    const status = await (upload.isNamed
+      ? upload.publish({ sessionId }, { attributes })
+      : address.byIdentity(this.author, node, publishAt));
+    // Blocks that stay are evicted in time.
+    if (upload.hasSurplusBlocks)
+      void cluster.as(upload.holder, (files) => files.free(status.path)).catch(ignoring());
+    return { status, isMerged: false };
+  }
+
+  /** Stages and publishes a whole version. */
+  write(bytes: Bytes, staging: Staging, replaced?: FileStatus): Promise<Committed> {
+    return writeReplayable(bytes.lengthBytes, async (lease) => {
+      const upload = await this.stage({ ...staging, ...lease });
+      const send = () => upload.fill(bytes).then(() => this.publish(upload, replaced));
+      return send().finally(() => upload.discard());
+    });
+  }
+
+  /** Appends or patches, once the file's creator has completed it. */
+  async edit(target: FileStatus, changes: Extents, options: Editing): Promise<Committed> {
+    if (target.isCompleted) return this.#edit(target, changes, options);
+    for (const waitMs of CREATOR_WAITS_MS) {
+      await sleep(waitMs);
+      const now = await this.current(target, true);
+      if (now.isCompleted) return { ...(await this.#edit(now, changes, options)), isMerged: true };
+    }
+    throw new FuseError("EBUSY"); // to replace it would destroy what its creator has sent
+  }
+
+  #edit(target: FileStatus, changes: Extents, editing: Editing): Promise<Committed> {
+    const { isAppend, staging, ...options } = editing;
+    const { cluster } = this.#view;
+    const patch = changes.asPatch();
+    const appended = isAppend ? patch.writes?.[0] : undefined;
+    const edit = async (files: FileSystem) => {
+      try {
+        const { status, baseRevision, revision } = await (appended === undefined
+          ? files.patchFile(target, patch, options)
+          : files.appendFile(target, appended.content, options));
+        const isMerged = baseRevision !== target.revision || status.revision !== revision;
+        return { status, isMerged };
+      } catch (error) {
+        const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
+        if (!needsRewrite(error) || !isInPlace) throw error;
+        const old = new VersionReader(files.openKnown(target));
+        return this.write(changes.over(old), staging, target).finally(() => old.close());
+      }
+    };
+    return cluster.asOpener(this.author, (identity) =>
+      cluster.as(identity, edit, { sessionId: this.fence }),
+    );
+  }
+
+  /** The version to which changes of `base` go. @throws FuseError ESTALE */
+  async current(base: FileStatus, fitsAny: boolean): Promise<FileStatus> {
+    const now = (await this.#view.refresh(this.author, this.#node, SYNCED))?.status;
+    if (now === undefined) throw new FuseError("ESTALE");
+    if (fitsAny || base.lengthBytes === 0 || now.id === base.id || isSameContent(base, now))
+      return now;
+    throw new FuseError("ESTALE");
+  }
+
+  /** Does nothing if the file has them. @returns its status then */
+  async setAttributes(status: FileStatus, wanted?: NewAttributes): Promise<FileStatus> {
+    if (wanted === undefined || hasAttributes(status, wanted)) return status;
+    return this.#view.address.byIdentity(this.author, this.#node, (files, path) =>
+      files.posix.setAttributes(path, wanted),
+    );
+  }
+}
