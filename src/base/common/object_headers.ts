@@ -26,25 +26,49 @@ export const CONTENT_HEADERS: readonly string[] = [
 /** Times, modes and digests of the source file, which rclone and s3cmd attach by default. */
 export const INCIDENTAL_METADATA: readonly string[] = ["mtime", "md5chksum", "s3cmd-attrs"];
 
-/**
- * Names of metadata that hold a digest, length or time of the bytes, by the conventions of common
- * tools.
- */
-const OF_BYTES =
-  /(^|[-_.])(md5(sum|chksum)?|sha-?\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)($|[-_.])/i;
+/** Words for a digest, length or time of the bytes, by the conventions of common tools. */
+const MEASURE =
+  "(md5(sum|chksum)?|sha-?\\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)";
+/** Words that leave such a name one of the object itself, unlike `git` in `git-hash`. */
+const NEUTRAL =
+  "(content|file|object|data|payload|hex|base64|b64|x|amz|unencrypted|gcsfuse|goog|reserved)";
+const OF_BYTES = new RegExp(`^(${NEUTRAL}[-_.])*${MEASURE}([-_.](${MEASURE}|${NEUTRAL}))*$`, "i");
+const HAS_MEASURE = new RegExp(`(^|[-_.])${MEASURE}($|[-_.])`, "i");
+
+/** An extended attribute of a rewrite: the `Content-Encoding` that its first bytes show. */
+export const ENCODING = "rockpool.encoding";
+const SIGNATURES = { gzip: [0x1f, 0x8b, 0x08], zstd: [0x28, 0xb5, 0x2f, 0xfd] };
+export const SIGNATURE_BYTES_MAX = 4;
+
+/** The extended attributes with which a rewrite keeps a `Content-Encoding` that is still true. */
+export function xattrOfEncoding(firstBytes: Uint8Array): ReadonlyMap<string, Uint8Array> {
+  const found = Object.entries(SIGNATURES).filter(([, signature]) =>
+    signature.every((byte, at) => firstBytes[at] === byte),
+  );
+  return new Map(found.map(([name]) => [ENCODING, new TextEncoder().encode(name)]));
+}
+
+export function encodingIn(xattr: Readonly<Record<string, Uint8Array>>): string | undefined {
+  return ENCODING in xattr ? new TextDecoder().decode(xattr[ENCODING]) : undefined;
+}
 
 /** Prefix of the keys and parameters of client-side encryption. */
 const ENVELOPE = `${META}x-amz-`;
 
 export const ENCRYPTION = "x-amz-server-side-encryption";
 
+export type ContentChange = {
+  /** None of the old bytes stay. */
+  readonly isRewrite?: boolean | undefined;
+  /** That of a rewrite's bytes, if they show one. */
+  readonly encoding?: string | undefined;
+};
+
 /** The headers of a new object. Without any, it gets a type by its extension. */
-export type NewHeaders = {
+export type NewHeaders = ContentChange & {
   readonly own: ObjectHeaders;
   /** It takes the KMS key of the object that it replaces, and its headers if it has none. */
   readonly inherits: boolean;
-  /** It has none of that object's bytes. */
-  readonly isRewrite?: boolean | undefined;
 };
 
 /**
@@ -71,12 +95,18 @@ export function withoutHeaders(headers: ObjectHeaders, isDropped: (name: string)
 export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
 
 /** False for a header that is known to describe the old bytes. */
-export function survivesChange(name: string, isRewrite: boolean): boolean {
-  if (isRewrite && (name === "content-encoding" || name.startsWith(ENVELOPE))) return false;
+export function survivesChange(name: string, value: unknown, change: ContentChange): boolean {
+  if (change.isRewrite === true && name === "content-encoding")
+    return typeof value === "string" && value.toLowerCase() === change.encoding;
+  if (change.isRewrite === true && name.startsWith(ENVELOPE)) return false;
   return !(name.startsWith(META) && OF_BYTES.test(name.slice(META.length)));
 }
 
-/** Those that still hold when some bytes have changed, or with `isRewrite`, all. */
-export function forNewContent(headers: ObjectHeaders, isRewrite = false): ObjectHeaders {
-  return withoutHeaders(headers, (name) => !survivesChange(name, isRewrite));
+/** Feature level 15 has also dropped metadata such as `git-hash`. */
+export const namesMeasure = (name: string) =>
+  name.startsWith(META) && HAS_MEASURE.test(name.slice(META.length));
+
+/** Those that still hold for the changed bytes. */
+export function forNewContent(headers: ObjectHeaders, change: ContentChange = {}): ObjectHeaders {
+  return new Map([...headers].filter(([name, value]) => survivesChange(name, value, change)));
 }

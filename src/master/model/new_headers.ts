@@ -5,6 +5,7 @@
 import {
   CONTENT_HEADERS,
   DEFAULT_TYPE,
+  encodingIn,
   forNewContent,
   META,
   type NewHeaders,
@@ -44,8 +45,9 @@ export function newHeadersBy(
   const fields = new Map(fieldsOf(xattr[OBJECT]));
   const inherits = isChanged && mayReplace;
   // An edit of a version that the store has never had leaves none of the stored bytes either.
-  const isRewrite = storedRevision === null;
-  if (fields.size === 0) return inherits ? { own: NO_HEADERS, inherits, isRewrite } : undefined;
+  const encoding = encodingIn(xattr);
+  const change = { isRewrite: storedRevision === null, ...(encoding && { encoding }) };
+  if (fields.size === 0) return inherits ? { own: NO_HEADERS, inherits, ...change } : undefined;
   const own = new Map([
     ["content-type", DEFAULT_TYPE],
     ...textsIn(fields.get("headers")).filter(([name]) => CONTENT_HEADERS.includes(name)),

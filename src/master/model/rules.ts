@@ -13,6 +13,7 @@
  * | 13 | commands of kinds 64 to 66 may be in the log |
  * | 14 | commands of kinds 67 to 69 may be in the log; the uploads of a file that keeps changing are spaced by its length; a sync keeps a bucket's directory that the cluster has emptied |
  * | 15 | new content drops the S3 headers, metadata and tags that describe the old bytes; the command of kind 97 may be in the log; an entry whose time is far behind sets the time of day back |
+ * | 16 | new content keeps S3 metadata such as `git-hash`, and a `Content-Encoding` that its bytes show |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
@@ -29,7 +30,7 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 
 /** The newest rules that this build knows. */
-export const RULES = 15;
+export const RULES = 16;
 
 /** Whether commands are applied only after their under store has changed. */
 export const reserves = (view: { rules(): number }): boolean => view.rules() >= 12;

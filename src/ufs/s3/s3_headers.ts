@@ -6,6 +6,7 @@
 
 import { typeByExtension } from "../../base/common/media_types.ts";
 import {
+  type ContentChange,
   forNewContent,
   type NewHeaders,
   NO_HEADERS,
@@ -73,17 +74,17 @@ export class S3Headers implements Headers {
 
   /** The headers with which an object is to be written. */
   async forNew(key: string, wanted: NewHeaders | undefined): Promise<ObjectHeaders> {
-    const { own = NO_HEADERS, inherits = false, isRewrite = false } = wanted ?? {};
+    const { own = NO_HEADERS, inherits = false, ...change } = wanted ?? {};
     const old = inherits ? await orNull(this.#bucket.look(key)).catch(nullIfRefused) : null;
     if (old === null) return own.size > 0 ? own : typeByExtension(key);
-    const headers = own.size > 0 ? own : await this.#inherited(key, old, isRewrite);
+    const headers = own.size > 0 ? own : await this.#inherited(key, old, change);
     return new Map([...headers, ...kmsHeadersOf(old)]);
   }
 
-  async #inherited(key: string, old: Look, isRewrite: boolean): Promise<ObjectHeaders> {
+  async #inherited(key: string, old: Look, change: ContentChange): Promise<ObjectHeaders> {
     const headers = headersIn(Object.entries(old.headers));
     const needsTags = Number(headers.get(TAG_COUNT)) > 0;
-    return forNewContent(needsTags ? await this.#withTags(key, headers) : headers, isRewrite);
+    return forNewContent(needsTags ? await this.#withTags(key, headers) : headers, change);
   }
 
   /** Null when the key has no object, or another version. */

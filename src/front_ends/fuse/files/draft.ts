@@ -243,12 +243,13 @@ export class Draft {
   async streamTail(endBytes = this.#extents.writtenEndBytes): Promise<void> {
     const state = this.#state;
     invariant(state.kind !== "append", "appends never replace the version of others");
-    const upload = this.#upload ?? (await this.#versions.stage(this.#staging));
+    const bytes = this.over(NO_BYTES);
+    const upload = this.#upload ?? (await this.#versions.stage(bytes, this.#staging));
     if (state.kind === "patch") this.#state = { kind: "rewrite", order: state.order, upload };
     else if (state.kind === "rewrite" || state.creation !== null) state.upload = upload;
     const sentBytes = upload.lengthBytes;
     if (sentBytes === 0 && this.#parts.retainsWriteThrough) await upload.retain(this.#parts.spool);
-    await upload.fill(this.over(NO_BYTES), endBytes);
+    await upload.fill(bytes, endBytes);
     this.#noteSent(upload, sentBytes, endBytes);
     this.#releaseUnused();
     await this.#extents.compact();

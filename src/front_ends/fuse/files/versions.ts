@@ -5,7 +5,11 @@
 
 import { hasReason, ignoring, isRockpoolError } from "../../../base/common/errors.ts";
 import { typeByExtension } from "../../../base/common/media_types.ts";
-import { xattrOfHeaders } from "../../../base/common/object_headers.ts";
+import {
+  SIGNATURE_BYTES_MAX,
+  xattrOfEncoding,
+  xattrOfHeaders,
+} from "../../../base/common/object_headers.ts";
 import type { NewAttributes } from "../../../base/common/posix.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
@@ -61,11 +65,12 @@ export class Versions {
     );
   }
 
-  /** Opens a next version. */
-  stage({ dropsHeaders, ...options }: Staging): Promise<Upload> {
-    return this.#begin(async (files, path, holder) => {
-      const headers = dropsHeaders ? { xattr: xattrOfHeaders(typeByExtension(path)) } : {};
-      return Upload.begin(files, path, { isRewrite: true, ...headers, ...options }, holder);
+  /** Opens a next version, which will begin as `bytes` do. */
+  async stage(bytes: Bytes, { dropsHeaders, ...options }: Staging): Promise<Upload> {
+    const ofEncoding = xattrOfEncoding(Buffer.concat(await bytes.read(0, SIGNATURE_BYTES_MAX)));
+    return this.#begin((files, path, holder) => {
+      const xattr = dropsHeaders ? xattrOfHeaders(typeByExtension(path)) : ofEncoding;
+      return Upload.begin(files, path, { isRewrite: true, xattr, ...options }, holder);
     });
   }
 
@@ -100,7 +105,7 @@ export class Versions {
   /** Stages and publishes a whole version. */
   write(bytes: Bytes, staging: Staging, replaced?: FileStatus): Promise<Committed> {
     return writeReplayable(bytes.lengthBytes, async (lease) => {
-      const upload = await this.stage({ ...staging, ...lease });
+      const upload = await this.stage(bytes, { ...staging, ...lease });
       const send = () => upload.fill(bytes).then(() => this.publish(upload, replaced));
       return send().finally(() => upload.discard());
     });

@@ -6,6 +6,7 @@
 
 import { crossMount } from "../../../base/common/cross_mount_error.ts";
 import { fileIdOfBlock } from "../../../base/common/ids.ts";
+import { encodingIn } from "../../../base/common/object_headers.ts";
 import { isWithin, nameOf, type Path } from "../../../base/common/path.ts";
 import { blocksForgotten, notStaged } from "../../../base/common/written_file_error.ts";
 import { withMode } from "../../model/acl.ts";
@@ -155,6 +156,7 @@ function inheriting(
 
 function asNextVersion(old: Inode, file: FileInode, rules: number): FileInode {
   const { specialBits, atime, setMs } = old.extras ?? {};
+  const change = { isRewrite: true, encoding: encodingIn(file.xattr), rules };
   return {
     ...withExtras(file, { nodeId: nodeIdOf(old), specialBits, atime, setMs }),
     accessedMs: old.accessedMs,
@@ -169,7 +171,7 @@ function asNextVersion(old: Inode, file: FileInode, rules: number): FileInode {
     ttlAction: old.ttlAction,
     replicationMin: old.replicationMin,
     replicationMax: old.replicationMax,
-    xattr: { ...xattrForNewContent(old.xattr, { isRewrite: true, rules }), ...file.xattr },
+    xattr: { ...xattrForNewContent(old.xattr, change), ...file.xattr },
   };
 }
 

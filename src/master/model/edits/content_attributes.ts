@@ -6,26 +6,41 @@
  * src/front_ends/s3/attributes.ts has the format).
  * @module
  */
-import { META, survivesChange } from "../../../base/common/object_headers.ts";
+import {
+  type ContentChange,
+  ENCODING,
+  META,
+  namesMeasure,
+  survivesChange,
+} from "../../../base/common/object_headers.ts";
 
 type Xattr = Readonly<Record<string, Uint8Array>>;
 
 export const OBJECT = "rockpool.s3";
 const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 
-type Change = { readonly isRewrite: boolean; readonly rules: number };
+type Change = ContentChange & { readonly rules: number };
 
-function surviving([name, value]: [string, unknown], { isRewrite }: Change): [string, unknown][] {
+function survives(name: string, value: unknown, { rules, isRewrite, encoding }: Change): boolean {
+  if (rules >= 16) return survivesChange(name, value, { isRewrite, encoding });
+  return survivesChange(name, value, { isRewrite }) && !namesMeasure(name);
+}
+
+function surviving([name, value]: [string, unknown], change: Change): [string, unknown][] {
   if (name !== "headers" && name !== "meta") return [[name, value]];
   const prefix = name === "meta" ? META : "";
-  const kept = Object.entries(Object(value)).filter(([key]) =>
-    survivesChange(prefix + key, isRewrite),
+  const kept = Object.entries(Object(value)).filter(([key, text]) =>
+    survives(prefix + key, text, change),
   );
   return [[name, Object.fromEntries(kept)]];
 }
 
 export function xattrForNewContent(old: Xattr, change: Change): Xattr {
-  const kept = Object.entries(old).filter(([name]) => !name.startsWith("rockpool."));
+  // The store may get a rewrite only together with later edits.
+  const keepsEncoding = change.rules >= 16 && change.isRewrite !== true;
+  const kept = Object.entries(old).filter(
+    ([name]) => !name.startsWith("rockpool.") || (name === ENCODING && keepsEncoding),
+  );
   const fields = fieldsOf(old[OBJECT])
     .filter(([name]) => !OF_BYTES.includes(name))
     .flatMap((field) => (change.rules >= 15 ? surviving(field, change) : [field]));
