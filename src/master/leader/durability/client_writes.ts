@@ -87,6 +87,10 @@ export class ClientWrites {
       writes.prunedCount = this.#prune(writes.fileIds).length;
   }
 
+  hasWritten(call: Call, fileId: InodeId): boolean {
+    return this.#writesOf(call).fileIds.has(fileId);
+  }
+
   /** The client has created, written or renamed a file or directory. */
   noteWork(call: Call, id: InodeId): void {
     const { view } = this.#parts.state;

@@ -186,6 +186,19 @@ test("a delete stops waiting for a worker that stays away, and the file is repor
   await remove(OLD);
 });
 
+test("a delete goes on waiting for the worker of a file that its own client has written", async () => {
+  const { write, fileSystem, worker, world, barrier, isStored } = setUp();
+  const writer = { ...root, client: { leftMs: null } };
+  await write(NEW);
+  barrier.writes.add(writer, (await fileSystem.getStatus(root, NEW, STATUS)).id);
+  worker.hasBlocks = false;
+  world.pass(30_000);
+  await rejects(fileSystem.remove(writer, OLD, REMOVE), "UNAVAILABLE");
+  assert.deepEqual([barrier.blockersOfDeletes(), isStored(OLD)], [[NEW], true]);
+  worker.hasBlocks = true;
+  await fileSystem.remove(writer, OLD, REMOVE);
+});
+
 test("the old data stays when the successor's worker or the leader is lost", async () => {
   const { write, remove, worker, scheduler, isStored } = setUp();
   await write(NEW);

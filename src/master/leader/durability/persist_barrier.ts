@@ -34,7 +34,7 @@ const WINDOW = 16;
 /** A failure can make the next attempt use another temporary directory, so it is not final. */
 const ATTEMPTS_MAX = 3;
 const HURRY_MS = 2000;
-/** A delete waits so long for a silent worker, which is enough for its restart. */
+/** A delete waits so long for a silent worker that has the files of other clients. */
 const STRANDED_MS_MAX = 20_000;
 const BLOCKERS_MAX = 100;
 
@@ -47,7 +47,7 @@ type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "schedu
 export class PersistBarrier {
   readonly writes: ClientWrites;
   readonly #parts: Parts;
-  /** Files of silent workers that have made a delete fail. */
+  /** Files of silent workers that have held up a delete. */
   readonly #blockers = new BoundedMap<InodeId, true>(BLOCKERS_MAX);
 
   constructor(parts: Parts) {
@@ -112,13 +112,15 @@ export class PersistBarrier {
     const what = `Cannot remove ${path} before the newer file ${successor} is persisted`;
     const remedy = `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``;
     if (!this.#isStranded(failed.fileId)) throw errorOf(failed, what, remedy);
-    const message = `${what}, and a worker with its only copy is silent. ${STRANDED_REMEDY}`;
     this.#blockers.setNewest(failed.fileId, true);
+    // Its writer needs that worker anyway.
+    if (this.writes.hasWritten(call, failed.fileId)) throw errorOf(failed, what, remedy);
+    const message = `${what}, and a worker with its only copy is silent. ${STRANDED_REMEDY}`;
     this.#parts.onEvent({ kind: "deleteBlocked", path, message });
     throw new RockpoolError("FAILED_PRECONDITION", message, STRANDED_REMEDY);
   }
 
-  /** The paths of files that have made a delete fail, while their workers are still silent. */
+  /** The paths of files that have held up a delete, while their workers are still silent. */
   blockersOfDeletes(): readonly Path[] {
     for (const [id] of this.#blockers.entries())
       if (!this.#isStranded(id)) this.#blockers.delete(id);
