@@ -8,7 +8,7 @@ import type { BlockId, WorkerId } from "../../../base/common/ids.ts";
 import { loadJobs } from "../../commands/load_job.ts";
 import type { WorkerInfo } from "../../model/api.ts";
 import { type LoadJob, loadJobRow } from "../../model/load_job.ts";
-import { ALICE, at, BOB, callBy, until } from "../../namespace/master_fixture.ts";
+import { ALICE, at, BOB, callBy, STATUS, until } from "../../namespace/master_fixture.ts";
 import { Proposer } from "../proposer.ts";
 import { createMaster, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
 import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
@@ -225,6 +225,19 @@ test("a verified job fails when the cache does not keep what it loads", async ()
   await jobs.submit(root, wish("/d", { bytesPerSecond: 1000, isVerified: true }));
   await ended("/d");
   assert.match(jobs.progress(root, at("/d"), TEXT), /FAILED.*1000B are not cached/s);
+});
+
+test("a verified job succeeds while new files keep arriving", async () => {
+  const { master, jobs, orders, ended, tool } = setUp(undefined, ["w1"]);
+  master.put("d/a", "x");
+  tool.fetch = async () => {
+    const path = `d/new${orders.length}`;
+    master.put(path, "x");
+    await master.fileSystem.getStatus(root, at(`/${path}`), STATUS);
+  };
+  await jobs.submit(root, wish("/d", { isVerified: true }));
+  await ended("/d");
+  assert.match(jobs.progress(root, at("/d"), TEXT), /SUCCEEDED/);
 });
 
 test("a path that is removed while it is loaded ends its job", async () => {

@@ -34,6 +34,7 @@ import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import { type CopyScheduler, type CopyTask, canHold } from "./copy_scheduler.ts";
+import { SeenFiles } from "./seen_files.ts";
 
 const JOBS_MAX = 100;
 /** Blocks of a job that are being fetched or wait for a retry. */
@@ -275,9 +276,10 @@ export class LoadJobs {
    * @throws RockpoolError RESOURCE_EXHAUSTED when the cache has not kept what was loaded
    */
   async #loadAll(run: Run): Promise<void> {
+    const seen = new SeenFiles();
     for (let missing = Infinity; ; ) {
       const before = run.job.counts;
-      const gaps = await this.#pass(run);
+      const gaps = await this.#pass(run, seen);
       const isFirst = missing === Infinity;
       if (gaps !== null && isFirst) this.#countFailedFile(run, run.job.path, gaps);
       const found = run.job.counts.blocks - before.blocks;
@@ -285,17 +287,20 @@ export class LoadJobs {
       run.job = { ...run.job, state: "VERIFYING" };
       await run.pauses.wait(EVICTIONS_REPORTED_MS);
       if (found >= missing)
-        return this.#requireCached(run, run.job.counts.blocksFailed - before.blocksFailed);
+        return this.#requireCached(run, seen, run.job.counts.blocksFailed - before.blocksFailed);
       missing = found;
     }
   }
 
-  /** @param failedCount blocks that are known to be missing, and reported as failed */
-  async #requireCached({ job, abort }: Run, failedCount: number): Promise<void> {
+  /**
+   * @param seen other files have arrived since, and were not evicted
+   * @param failedCount blocks that are known to be missing, and reported as failed
+   */
+  async #requireCached({ job, abort }: Run, seen: SeenFiles, failedCount: number): Promise<void> {
     let [count, bytes] = [0, 0];
     for await (const batch of tolerateGaps(this.#list(job), () => {})) {
       abort.signal.throwIfAborted();
-      for (const { blocks } of batch.filter((file) => this.#isWanted(file)))
+      for (const { blocks } of batch.filter((file) => this.#isWanted(file) && seen.has(file)))
         for (const { locations, lengthBytes } of blocks)
           if (locations.length === 0) [count, bytes] = [count + 1, bytes + lengthBytes];
     }
@@ -313,7 +318,7 @@ export class LoadJobs {
   }
 
   /** @returns the entries that the listing left out, as one line; null for none */
-  async #pass(run: Run): Promise<string | null> {
+  async #pass(run: Run, seen: SeenFiles): Promise<string | null> {
     const { signal } = run.abort;
     let gaps: string | null = null;
     const onIncomplete = (error: Error) => {
@@ -330,6 +335,7 @@ export class LoadJobs {
           for (const file of batch) {
             signal.throwIfAborted();
             const { mountId } = file;
+            seen.add(file);
             if (!this.#isWanted(file) || left?.has(mountId) === false) continue;
             const isAsked = !run.starved.has(mountId) && (await this.#loadFile(run, file, loading));
             if (!isAsked) hanging.add(mountId);
