@@ -133,14 +133,16 @@ test("formatMaster() changes nothing while a master of another journal has the m
   assert.deepEqual(readdirSync(join(home, "metastore")), []);
 });
 
-test("formatWorker() empties the data folders of all tiers and nothing else", () => {
+test("formatWorker() empties the data folders of all tiers, and forgets the masters", () => {
   const blocks = [file("mem/alluxioworker/1"), file("mem/alluxioworker/x/2")];
+  const masters = file("logs/worker.masters.json");
   const beside = file("mem/other/3");
   const configuration = configure([
     `alluxio.worker.tieredstore.level0.dirs.path=${home}/mem,${home}/none`,
+    `alluxio.logs.dir=${home}/logs`,
   ]);
   assert.equal(formatWorker(configuration).length, 2);
-  for (const path of blocks) assert.equal(existsSync(path), false);
+  for (const path of [...blocks, masters]) assert.equal(existsSync(path), false);
   assert.ok(existsSync(beside));
 });
 

@@ -6,12 +6,14 @@
  * is never accessed.
  * @module
  */
+
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { join, relative, sep } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { journalMembership, rootUnderStore } from "../../base/conf/cluster.ts";
+import { CommonKeys } from "../../base/conf/common_keys.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import { formatHostPort } from "../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
@@ -27,6 +29,7 @@ import { formatJournal } from "../../consensus/journal/tools/journal_format.ts";
 import { requireCacheAlone } from "../../tools/local/state_folders.ts";
 import type { JournalContent } from "../../tools/shell/hosts/process_commands.ts";
 import { lockFolders } from "../../worker/folder_locks.ts";
+import { MASTERS_FILE } from "../../worker/masters/remembered_masters.ts";
 import { metadataFiles } from "./metastore_files.ts";
 import { formatSharedJournal, lookAtShared } from "./shared_journal.ts";
 
@@ -144,6 +147,8 @@ export function formatWorker(configuration: Configuration): readonly string[] {
     for (const folder of folders)
       for (const name of existsSync(folder) ? readdirSync(folder) : [])
         rmSync(join(folder, name), { recursive: true, force: true });
+    // It would lead the worker back to its former cluster.
+    rmSync(join(configuration.get(CommonKeys.logsDir), MASTERS_FILE), { force: true });
   } finally {
     unlock();
   }
