@@ -6,7 +6,7 @@ import { RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { Latch } from "../../base/world/waiting.ts";
 import type { BlockStore } from "./block_store.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
-import { STALLED_CHECKS_MAX } from "./disk_stalls.ts";
+import { IMMOVABLE_CHECKS_MAX, STALLED_CHECKS_MAX } from "./disk_stalls.ts";
 import { cache, id, inFolder, open, pattern, read, write } from "./store_fixture.ts";
 
 const BYTES = pattern(1000, 1);
@@ -88,33 +88,45 @@ test("a full disk is a fault only if others have filled it", () =>
     await large.close();
   }));
 
+function freezableDisk() {
+  const real = nodeDisk();
+  const [thawed, reached] = [new Latch(), new Latch()];
+  let isFrozen = false;
+  const whenThawed = async <T>(call: () => Promise<T>) => {
+    if (!isFrozen) return call();
+    reached.open();
+    return thawed.wait().then(call);
+  };
+  const disk: Disk = {
+    ...real,
+    async open(path, mode) {
+      const file = await real.open(path, mode);
+      return {
+        read: (into, at) => file.read(into, at),
+        write: (bytes, at) => whenThawed(() => file.write(bytes, at)),
+        truncate: (lengthBytes) => file.truncate(lengthBytes),
+        sync: () => file.sync(),
+        lengthBytes: () => file.lengthBytes(),
+        close: () => file.close(),
+      };
+    },
+  };
+  const freeze = () => {
+    isFrozen = true;
+  };
+  const thaw = () => {
+    isFrozen = false;
+    thawed.open();
+  };
+  return { disk, reached, freeze, thaw };
+}
+
 test("a hung disk fails its writers, is reported, and returns when its calls have ended", () =>
   inFolder(async (folder) => {
-    const real = nodeDisk();
-    const [thawed, reached] = [new Latch(), new Latch()];
-    let isFrozen = false;
-    const whenThawed = async <T>(call: () => Promise<T>) => {
-      if (!isFrozen) return call();
-      reached.open();
-      return thawed.wait().then(call);
-    };
-    const disk: Disk = {
-      ...real,
-      async open(path, mode) {
-        const file = await real.open(path, mode);
-        return {
-          read: (into, at) => file.read(into, at),
-          write: (bytes, at) => whenThawed(() => file.write(bytes, at)),
-          truncate: (lengthBytes) => file.truncate(lengthBytes),
-          sync: () => file.sync(),
-          lengthBytes: () => file.lengthBytes(),
-          close: () => file.close(),
-        };
-      },
-    };
+    const { disk, reached, freeze, thaw } = freezableDisk();
     const store = await open(folder, disk);
     await write(store, id(1), BYTES);
-    isFrozen = true;
+    freeze();
     const failed = assert.rejects(write(store, id(2), BYTES), /has not answered for 20 s/);
     await reached.wait();
     for (let count = 1; count < STALLED_CHECKS_MAX; count++) store.health.checkStalls();
@@ -125,8 +137,7 @@ test("a hung disk fails its writers, is reported, and returns when its calls hav
     assert.match(store.health.faults.join(), /is unusable: The cache disk has not answered/);
     assert.deepEqual(await read(store, id(1)), BYTES);
     assert.equal(await checkTwice(store), false);
-    isFrozen = false;
-    thawed.open();
+    thaw();
     do store.health.checkStalls();
     while (!(await checkTwice(store)));
     await write(store, id(2), pattern(1000, 2));
@@ -134,3 +145,24 @@ test("a hung disk fails its writers, is reported, and returns when its calls hav
     assert.deepEqual(await read(store, id(1)), BYTES);
     await store.close();
   }));
+
+for (const thaws of [true, false])
+  test(`a writer that cannot move ${thaws ? "outlasts a short freeze" : "fails after a long one"}`, () =>
+    inFolder(async (folder) => {
+      const { disk, reached, freeze, thaw } = freezableDisk();
+      const store = await open(folder, disk);
+      const { health } = store;
+      health.immovableWriterCount = 1;
+      freeze();
+      const writing = write(store, id(1), BYTES);
+      await reached.wait();
+      while (health.canCache) health.checkStalls();
+      assert.match(health.faults.join(), /has not answered/);
+      for (let count = 0; count < (thaws ? 20 : IMMOVABLE_CHECKS_MAX); count++)
+        health.checkStalls();
+      thaw();
+      await (thaws ? writing : assert.rejects(writing, /has not answered/));
+      health.checkStalls();
+      assert.equal(health.canCache, thaws);
+      await store.close();
+    }));

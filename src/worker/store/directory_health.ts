@@ -44,6 +44,8 @@ type Fault = {
 };
 
 export class DirectoryHealth {
+  /** The open writes of Alluxio's clients, which never go on with another worker. */
+  immovableWriterCount = 0;
   readonly #parts: Parts;
   readonly #faults = new Map<number, Fault>();
   /** Their folders were missing at the last check. Whoever removes them may still be at work. */
@@ -87,11 +89,13 @@ export class DirectoryHealth {
   checkStalls(): void {
     const { directories, quotas, lose } = this.#parts;
     for (const [directory, stalls] of directories.stalls.entries()) {
-      stalls.check();
-      if (stalls.error === null || quotas.isClosed(directory)) continue;
-      const text = `${directories.at(directory).root} is unusable: ${stalls.error.message}`;
-      this.#faults.set(directory, { kind: "hung", text });
-      void lose(directory, stalls.error).catch(unlessOfDisk);
+      const error = stalls.check(this.immovableWriterCount === 0);
+      if (quotas.isClosed(directory)) continue;
+      if (error !== null) {
+        const text = `${directories.at(directory).root} is unusable: ${error.message}`;
+        this.#faults.set(directory, { kind: "hung", text });
+      } else if (this.#faults.get(directory)?.kind === "hung") this.#faults.delete(directory);
+      if (stalls.error !== null) void lose(directory, stalls.error).catch(unlessOfDisk);
     }
   }
 
@@ -122,7 +126,7 @@ export class DirectoryHealth {
     const { directories, quotas, disk } = this.#parts;
     const files = directories.at(directory);
     const freeBytes = await disk.freeBytes(files.root);
-    if (quotas.isClosed(directory)) return;
+    if (quotas.isClosed(directory) || this.#faults.get(directory)?.kind === "hung") return;
     const quotaBytes = quotas.quotaBytes(directory);
     const usableBytes = freeBytes + quotas.chargedBytes(directory) + files.spareBytes;
     const freeBytesMin = this.#faults.delete(directory) ? FREE_BYTES.toLeave : FREE_BYTES.toEnter;

@@ -4,14 +4,17 @@
  * reads.
  *
  * The writes that wait for a hung disk then fail, as do new ones, so that their clients go to other
- * workers. The system may still carry them out; the disk counts as hung until it has. Reads go on
- * waiting, since the system would fill a buffer that has another use by then.
+ * workers. If a client cannot do that, they get as long as it waits. The system may still carry
+ * them out; the disk counts as hung until it has. Reads go on waiting, since the system would fill
+ * a buffer that has another use by then.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
 
 /** Checks, a second apart, without progress. Counting them disregards a stall of this process. */
 export const STALLED_CHECKS_MAX = 20;
+/** The same while a writer cannot move. Alluxio's client waits three minutes. */
+export const IMMOVABLE_CHECKS_MAX = 150;
 
 class Progress {
   pendingCount = 0;
@@ -22,9 +25,9 @@ class Progress {
     this.#stalledChecks = 0;
   }
 
-  /** @returns whether it has stalled for too long */
-  check(): boolean {
-    return this.pendingCount > 0 && ++this.#stalledChecks >= STALLED_CHECKS_MAX;
+  /** @returns the checks without progress */
+  check(): number {
+    return this.pendingCount > 0 ? ++this.#stalledChecks : 0;
   }
 }
 
@@ -34,26 +37,29 @@ export class DiskStalls {
   readonly #waitingWriters = new Set<(error: RockpoolError) => void>();
   #error: RockpoolError | null = null;
 
-  /** Null unless the disk hangs. */
+  /** Null unless writes fail since the disk hangs. */
   get error(): RockpoolError | null {
     return this.#error;
   }
 
-  /** Call once a second. */
-  check(): void {
+  /** Call once a second. @returns why the disk counts as hung, also while its writes still wait */
+  check(mayWritersMove = true): RockpoolError | null {
     const [reads, writes] = [this.#reads, this.#writes];
-    const isStalled = [reads.check(), writes.check()].includes(true);
-    if (!isStalled) {
+    const checkCount = Math.max(reads.check(), writes.check());
+    if (checkCount < STALLED_CHECKS_MAX) {
       if (writes.pendingCount === 0) this.#error = null;
-      return;
+      return this.#error;
     }
-    this.#error ??= new RockpoolError(
+    const error = new RockpoolError(
       "UNAVAILABLE",
       `The cache disk has not answered for ${STALLED_CHECKS_MAX} s`,
       "Check that disk, and whether its file system is frozen",
     );
+    if (!mayWritersMove && checkCount < IMMOVABLE_CHECKS_MAX) return error;
+    this.#error ??= error;
     for (const reject of this.#waitingWriters) reject(this.#error);
     this.#waitingWriters.clear();
+    return this.#error;
   }
 
   async read<T>(call: Promise<T>): Promise<T> {

@@ -75,6 +75,7 @@ export function createLocalBlockHandler(
     let blockId: BlockId | null = null;
     let mayGoOn = false;
     counters.writesActive++;
+    store.health.immovableWriterCount++;
     try {
       for await (const request of requests) {
         const bytes = Math.max(0, request.spaceToReserve ?? CHUNK_BYTES);
@@ -119,6 +120,7 @@ export function createLocalBlockHandler(
       throw forJava(error);
     } finally {
       counters.writesActive--;
+      store.health.immovableWriterCount--;
       if (write !== null && blockId !== null)
         if (mayGoOn && !context.signal.aborted) localWrites.endLater(blockId, write);
         else await localWrites.end(blockId, write);

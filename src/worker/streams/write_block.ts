@@ -102,6 +102,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
         if (sink === null) {
           // Only Rockpool's clients announce an explicit commit.
           isJava = message.isCommitExplicit !== true;
+          if (isJava) deps.store.health.immovableWriterCount++;
           mayCommit = isJava;
           const waitMaxMs = isJava ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
           const wait = { waitSignal: context.signal, waitMaxMs };
@@ -155,6 +156,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       throw isJava ? forJava(error) : error;
     } finally {
       deps.counters.writesActive--;
+      if (isJava) deps.store.health.immovableWriterCount--;
       await Promise.all([sink?.abort(), blocks?.abort()]);
     }
   };
