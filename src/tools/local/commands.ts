@@ -97,7 +97,8 @@ Options
   --port-offset N    shift all ports, to run clusters side by side (0)
   --force            stop a master even if the others then have no quorum
   --no-test          run: leave out the first writes and reads
-  -Dkey=value        a property for every process that is started; those of TLS and logins are saved`;
+  -Dkey=value        a property for every process that is started; those of TLS and logins are
+                     saved, and those of --store, except its keys`;
 
 /** Timeout for masters that hang, so that another one can still be stopped. */
 const ADMIN_PATIENCE_MS = 5000;
@@ -480,7 +481,8 @@ async function checkedServing(
   context: LocalContext,
 ): Promise<ServingPlan | null> {
   const clusterDir = resolve(dir);
-  const plan = planServing(values, { cwd: process.cwd(), clusterDir, variables: process.env });
+  const place = { cwd: process.cwd(), clusterDir, variables: process.env, definitions };
+  const plan = planServing(values, place);
   if (plan === null) return null;
   if (!["run", "start"].includes(positionals.join(" ")))
     throw usageError("--store and --mount are for run and start of the whole cluster");

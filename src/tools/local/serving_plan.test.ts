@@ -57,3 +57,17 @@ test("serving a store again takes no protection from its mount", () => {
     "--shared",
   ]);
 });
+
+test("the mount keeps the store's options of one start for later ones, but no keys", () => {
+  const MODE = "alluxio.underfs.s3.default.mode";
+  const storeWith = (...definitions: string[]) =>
+    planServing({ store: "s3://lake" }, { ...PLACE, definitions })?.store ?? assert.fail();
+  const others = ["s3a.secretKey=k", "alluxio.underfs.s3.proxy.host=a:b@h", "alluxio.debug=true"];
+  const first = storeWith(`${MODE}=0755`, ...others);
+  assert.deepEqual(mountOptions(first), ["--option", `${MODE}=0755`]);
+  const mount = { path: "/lake", ufsUri: "s3://lake", isReadOnly: false, isShared: false };
+  const known = { ...mount, properties: { [MODE]: "0755" } };
+  assert.equal(mountOptions(storeWith(), known), null);
+  assert.deepEqual(mountOptions(storeWith(`${MODE}=0700`), known), ["--option", `${MODE}=0700`]);
+  assert.equal(mountOptions(first, { ...mount, properties: { "s3a.secretKey": "******" } }), null);
+});

@@ -7,8 +7,9 @@ import { basename, resolve } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { locationsOverlap } from "../../base/common/store_location.ts";
 import { parseDurationMs } from "../../base/common/units.ts";
-import type { Variables } from "../../base/conf/environment.ts";
-import { UfsKeys } from "../../base/conf/ufs_keys.ts";
+import { parseDefinition, type Variables } from "../../base/conf/environment.ts";
+import { holdsSecret } from "../../base/conf/keys.ts";
+import { isStoreOption, ROOT_OPTION, UfsKeys } from "../../base/conf/ufs_keys.ts";
 import type { StoreFindings } from "../../ufs/configured/store_diagnosis.ts";
 
 /** For `parseArgs`. */
@@ -37,6 +38,8 @@ export type ServedStore = {
   readonly uri: string;
   /** Options of its mount. Never credentials: the daemons inherit those from the environment. */
   readonly properties: ReadonlyMap<string, string>;
+  /** The store's options among the `-D` of this start. The mount keeps them for later starts. */
+  readonly defined?: ReadonlyMap<string, string>;
   readonly isReadOnly: boolean;
   /** The sync interval, as the value of a property. */
   readonly refresh: string;
@@ -61,16 +64,25 @@ export type MountRow = {
   readonly properties: Readonly<Record<string, string>>;
 };
 
-type Place = { readonly cwd: string; readonly clusterDir: string; readonly variables: Variables };
+type Place = {
+  readonly cwd: string;
+  readonly clusterDir: string;
+  readonly variables: Variables;
+  readonly definitions?: readonly string[];
+};
 
 export const DEFAULT_REFRESH = "1min";
-/** Options that a first start adds by itself, and later ones keep. */
-const FOUND_OPTIONS = [
-  UfsKeys.s3Anonymous,
-  UfsKeys.s3DisableDnsBuckets,
-  UfsKeys.s3Region,
-  UfsKeys.objectOwner,
-].map(({ key }) => key);
+const MASKED = /\*{3}/;
+
+/** Whether a property is one that a single store may have, and holds no credential. */
+function isPublicOption([key, value]: readonly [string, string]): boolean {
+  return isStoreOption(ROOT_OPTION + key) && !holdsSecret(key, value) && !MASKED.test(value);
+}
+
+function definedOptions(definitions: readonly string[]): ReadonlyMap<string, string> {
+  const all = definitions.flatMap((text) => parseDefinition(text, "-D") ?? []);
+  return new Map(all.map(({ name, value }) => [name, value] as const).filter(isPublicOption));
+}
 
 const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message, "");
 
@@ -90,7 +102,7 @@ export function planServing(given: Given, place: Place): ServingPlan | null {
   return { store, folder };
 }
 
-function storeOf(given: Given, { cwd, variables }: Place): ServedStore | null {
+function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): ServedStore | null {
   const { store, refresh = DEFAULT_REFRESH } = given;
   if (store === undefined) {
     for (const option of [
@@ -115,6 +127,7 @@ function storeOf(given: Given, { cwd, variables }: Place): ServedStore | null {
   return {
     uri: /^[a-z][a-z0-9+.-]*:\//i.test(store) ? store : resolve(cwd, store),
     properties,
+    defined: definedOptions(definitions),
     isReadOnly: given.readonly === true,
     refresh,
     ...(given["negative-cache"] === true && { cachesAbsence: true }),
@@ -148,10 +161,11 @@ export function directoryNameOf(uri: string): string {
  * @throws RockpoolError INVALID_ARGUMENT when the update, which replaces all options, drops one
  */
 export function mountOptions(store: ServedStore, known?: MountRow): readonly string[] | null {
-  const kept = Object.entries(known?.properties ?? {}).filter(([key]) =>
-    FOUND_OPTIONS.includes(key),
-  );
-  const properties = new Map([...kept, ...store.properties]);
+  const present = Object.entries(known?.properties ?? {});
+  const kept = present.filter(isPublicOption);
+  // A mount with further options was made by hand, and no update could keep them.
+  const defined = kept.length === present.length ? (store.defined ?? []) : [];
+  const properties = new Map([...kept, ...defined, ...store.properties]);
   const isReadOnly = store.isReadOnly || known?.isReadOnly === true;
   if (known !== undefined) {
     const hasAll = [...properties].every(([key, value]) => known.properties[key] === value);
