@@ -188,3 +188,24 @@ test("a file that is moved is followed when its read at the master begins anew",
   client.close();
   assert.ok(BIG.equals(Buffer.concat(pieces)));
 });
+
+test("a file that is patched meanwhile is not read on, and one that is touched is", async (context) => {
+  const readAcross = (etagAfter: string) => {
+    const masters = cluster(["w1"]);
+    const open = masters.files.open.bind(masters.files);
+    let etag = '"1-a-t"';
+    masters.files.open = async (user, path) => {
+      const file = await open(user, path);
+      const status = { ...file.status, etag };
+      return { ...file, status, places: () => ({ ...file.places(), status }) };
+    };
+    workersAnswer(context, (url, range) => {
+      if (url.pathname.endsWith("0")) return answerOf(url, range);
+      etag = etagAfter;
+      return new Response("The block is not on this worker", { status: 404 });
+    });
+    return readAll(masters);
+  };
+  await assert.rejects(readAcross('"1-a-u-1"'), failsWith("ABORTED"));
+  await readAcross('"1-a-u"');
+});

@@ -17,6 +17,10 @@ const STALL_MS = 3000;
 /** Answers for the old path of a moved file: nothing is there, or something else. */
 const MAY_BE_MOVED = /^(NOT_FOUND|ABORTED|FAILED_PRECONDITION|PERMISSION_DENIED)$/;
 
+/** A patch keeps a file's id and length. Its revision is the fourth part of the ETag, if any. */
+const contentOf = ({ id, lengthBytes, etag }: EdgeStatus) =>
+  `${id} ${lengthBytes} ${etag.split("-")[3]}`;
+
 export type DirectCounts = { direct: number; relayed: number };
 
 export type DirectOptions = {
@@ -47,8 +51,7 @@ class DirectRead {
   async locate(known?: EdgeStatus): Promise<EdgePlaces> {
     const request = { op: "locate", path: this.#path, ...(known && { id: known.id }) } as const;
     const places: EdgePlaces = await this.#client.call(request, this.#options.signal);
-    const { id, lengthBytes } = places.status;
-    if (known !== undefined && (id !== known.id || lengthBytes !== known.lengthBytes))
+    if (known !== undefined && contentOf(places.status) !== contentOf(known))
       throw new EdgeError("ABORTED", `${this.#path} was replaced`, "Read it from the beginning");
     return places;
   }

@@ -7,7 +7,7 @@ import type { EdgeStatus } from "./words.ts";
 
 type Described = FileFacts & { readonly id: bigint; readonly path: string };
 
-/** The ETag: a file with other bytes has another id or revision. */
+/** The ETag: a file with other bytes has another id or revision. `readDirect` parses it. */
 function etagOf({ id, lengthBytes, modifiedMs, revision }: Described): string {
   const edited = revision > 0 ? `-${revision.toString(36)}` : "";
   return `"${id.toString(36)}-${lengthBytes.toString(36)}-${modifiedMs.toString(36)}${edited}"`;
