@@ -6,7 +6,8 @@
  * the file has changed, it fails with ABORTED.
  *
  * Until it has a WebSocket, a client sends single reads by HTTP. If that fails, it alternates
- * between the two. Long ranges come from the workers, where those can be reached.
+ * between the two. Long ranges come from the workers, where those can be reached. On platforms that
+ * limit requests, it opens the WebSocket after a few, since that counts only once.
  * @module
  */
 import { type Crc, FRAME, type Frame } from "../../src/front_ends/edge/frame.ts";
@@ -43,7 +44,7 @@ export type ClientOptions = {
   readonly follow?: boolean;
   /** False: use the WebSocket alone. */
   readonly http?: boolean;
-  /** False: never read from workers. Default: as `follow`. */
+  /** False: never read from workers. True: also beyond 16 subrequests. Default: as `follow`. */
   readonly direct?: boolean;
 };
 
@@ -52,6 +53,8 @@ export type Runtime = {
   readonly dial: (url: string) => Socket;
   /** Left out: there is no HTTP. */
   readonly fetch?: Fetch;
+  /** Whether the platform limits the requests of an invocation. */
+  readonly countsRequests?: boolean;
   readonly clusters?: Map<string, KnownCluster>;
   /** The kernel, once a client has loaded it. */
   crc?: Crc;
@@ -78,6 +81,10 @@ const RANGES_MAX = 1024;
 const TOO_SHORT = "Answer too short";
 /** More calls at once share the WebSocket, instead of taking a connection each. */
 const HTTP_CALLS_MAX = 16;
+/** Where requests are counted, the WebSocket is opened beside this one. */
+const SOCKET_AT_REQUEST = 4;
+/** There, workers are asked only up to this one: a third of Cloudflare's free 50. */
+const DIRECT_REQUESTS_MAX = 16;
 const CLUSTERS_MAX = 100;
 
 /** An action on a connection to the leader. It is retried within the limits of `patience`. */
@@ -98,6 +105,9 @@ export class RockpoolClient {
   /** Where the WebSocket goes. */
   #leader: string | undefined;
   #term = 0;
+  /** HTTP requests so far; stays 0 where the platform sets no limit. */
+  #requestCount = 0;
+  #socketAtRequest = SOCKET_AT_REQUEST;
   /** The connection to the last known leader. */
   #session: Session | undefined;
   #probing: Promise<Session> | undefined;
@@ -309,6 +319,11 @@ export class RockpoolClient {
     if (isFree && !hasSession && tries % 2 === 0) {
       this.counts.connects ||= 1;
       const findLeader = () => this.#connect(patience).then(() => this.#leader);
+      // HTTP goes on meanwhile, and for good if this address takes no WebSocket.
+      if (this.#countRequest() >= this.#socketAtRequest) {
+        this.#socketAtRequest *= 2;
+        findLeader().catch(() => {});
+      }
       return yield* http.call<T>(url, request, patience.signal, findLeader);
     }
     const session = await this.#connect(patience, tries < (http ? 2 : 1));
@@ -325,6 +340,10 @@ export class RockpoolClient {
         yield payload;
       }
     }
+  }
+
+  #countRequest(): number {
+    return this.#runtime.countsRequests ? ++this.#requestCount : 0;
   }
 
   /** All callers share one search. */
@@ -348,11 +367,13 @@ export class RockpoolClient {
   }
 
   #read(path: string, options: ReadOptions, patience: Patience) {
-    const { follow = true, direct = follow } = this.#options;
+    const { follow = true, direct } = this.#options;
     const http = this.#http;
+    const mayAsk = (count: number) => direct ?? (follow && count <= DIRECT_REQUESTS_MAX);
     const block =
-      direct && http?.reachesWorkers
-        ? (place: Place) => (this.#closed ? [] : http.block(place, patience.signal))
+      mayAsk(this.#requestCount) && http?.reachesWorkers
+        ? (place: Place) =>
+            !this.#closed && mayAsk(this.#countRequest()) ? http.block(place, patience.signal) : []
         : undefined;
     return new ResumableRead(path, options, {
       ask: (request, failures) => this.#ask<ReadHead>(request, failures, patience),

@@ -122,6 +122,7 @@ export class FakeMaster {
     const wire: EdgeWire = {
       peer: this.address,
       bufferedBytes: () => 0,
+      queuedCount: () => 0,
       sentCount: () => 0,
       send: (bytes, payload = new Uint8Array(0)) => {
         if (this.isMute || this.isDown) return;
@@ -207,6 +208,7 @@ export class FakeMasters {
   /** For the runtime of further clients. */
   clusters: Runtime["clusters"];
   fetch: Runtime["fetch"];
+  countsRequests = false;
 
   constructor(count: number, files: MemoryFiles) {
     this.files = files;
@@ -232,6 +234,7 @@ export class FakeMasters {
       {
         windowBytes: 1 << 20,
         kernel: async () => null,
+        countsRequests: this.countsRequests,
         dial: (url) => this.dial(url),
         ...(this.clusters && { clusters: this.clusters }),
         ...(this.fetch && { fetch: this.fetch }),

@@ -43,6 +43,8 @@ const runtime: Runtime = {
   frameBytes,
   kernel,
   fetch: (url, init) => fetch(url, init),
+  // Cloudflare's and Vercel's. In Node, a WebSocket would keep a program without `close` running.
+  countsRequests: "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis,
   clusters: new Map(),
 };
 
