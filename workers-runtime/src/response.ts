@@ -6,6 +6,7 @@
  */
 import {
   answerOf,
+  type Described,
   EXPOSED_HEADERS,
   HTTP_STATUSES,
   headersOf,
@@ -27,6 +28,8 @@ export type RespondOptions = {
   /** Default: the stored type, or one by the extension of the file's name. */
   readonly contentType?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** False: types by extension alone. Cached files then need no request to their store. */
+  readonly storedHeaders?: boolean;
   /** Origins whose pages may read the answer; "*" for all. */
   readonly origins?: readonly string[];
   /** The file that stands for a directory, such as "index.html". */
@@ -63,16 +66,13 @@ const plain = (code: number, text: string, headers = {}): Draft => ({
   headers: { "content-type": "text/plain; charset=utf-8", ...headers },
 });
 
-function described(
-  head: Pick<Opened, "status" | "headers" | "lacksHeaders">,
-  options: RespondOptions,
-) {
+function described(head: Described, options: RespondOptions) {
   const { contentType, cacheControl, defaultCacheControl } = options;
+  const own = Object.fromEntries(new Headers(options.headers));
   return {
     ...(defaultCacheControl && { "cache-control": defaultCacheControl }),
-    ...headersOf(head),
-    ...(contentType && { "content-type": contentType }),
-    ...Object.fromEntries(new Headers(options.headers)),
+    ...headersOf(head, own["content-type"] ?? contentType),
+    ...own,
     ...(cacheControl !== undefined && { "cache-control": cacheControl }),
     ...(head.lacksHeaders && { "cache-control": "no-store" }),
   };
@@ -94,7 +94,7 @@ async function fileDraft(visit: Visit, path: string, select: Selection): Promise
   try {
     // Masters that do not know `select` send the status alone.
     first = await client.open(path, {
-      headers: true,
+      headers: options.storedHeaders !== false,
       signal,
       ...(!isWhole && { select, length: 0 }),
     });
@@ -145,13 +145,14 @@ async function pageDraft(visit: Visit, path: string): Promise<Draft> {
 }
 
 async function errorDraft(visit: Visit, error: EdgeError): Promise<Draft> {
-  const { notFound, onError, headers = {} } = visit.options;
+  const { notFound, onError, headers = {}, storedHeaders = true } = visit.options;
   const [code, text] = HTTP_STATUSES[error.status] ?? [502, "Bad gateway"];
   onError?.(error);
   if (code === 404 && notFound)
     try {
       const { method } = visit.request;
-      const page = await currentDraft({ ...visit, options: { headers } }, notFound, { method });
+      const options = { headers, storedHeaders };
+      const page = await currentDraft({ ...visit, options }, notFound, { method });
       for (const name of ["etag", "last-modified", "accept-ranges", "cache-control", "expires"])
         delete page.headers[name];
       return { ...page, code };

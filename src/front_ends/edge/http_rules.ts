@@ -37,10 +37,19 @@ const HEADER_VALUE = /^[\t -~\x80-\xff]+$/;
 /** The content type that stores give an object whose writer named none. */
 const UNTYPED = /^(binary|application)\/octet-stream$/;
 const TYPES = new Map(
-  "html:text/html htm:text/html css:text/css txt:text/plain md:text/markdown csv:text/csv vtt:text/vtt js:text/javascript mjs:text/javascript json:application/json map:application/json webmanifest:application/manifest+json wasm:application/wasm pdf:application/pdf zip:application/zip xml:application/xml m3u8:application/vnd.apple.mpegurl parquet:application/vnd.apache.parquet svg:image/svg+xml png:image/png jpg:image/jpeg jpeg:image/jpeg gif:image/gif webp:image/webp avif:image/avif ico:image/x-icon mp4:video/mp4 webm:video/webm mp3:audio/mpeg woff:font/woff woff2:font/woff2"
+  "html:text/html htm:text/html css:text/css txt:text/plain md:text/markdown csv:text/csv vtt:text/vtt js:text/javascript mjs:text/javascript json:application/json map:application/json webmanifest:application/manifest+json wasm:application/wasm pdf:application/pdf zip:application/zip xml:application/xml m3u8:application/vnd.apple.mpegurl parquet:application/vnd.apache.parquet svg:image/svg+xml png:image/png jpg:image/jpeg jpeg:image/jpeg gif:image/gif webp:image/webp avif:image/avif ico:image/x-icon mp4:video/mp4 m4v:video/mp4 mov:video/quicktime ogv:video/ogg webm:video/webm mp3:audio/mpeg m4a:audio/mp4 aac:audio/aac flac:audio/flac oga:audio/ogg ogg:audio/ogg opus:audio/ogg wav:audio/wav woff:font/woff woff2:font/woff2"
     .split(" ")
     .map((pair) => pair.split(":") as [string, string]), // an extension and its type
 );
+
+/** Types whose documents run script, each with the extensions that announce it. */
+const SCRIPTED: readonly (readonly [type: RegExp, extensions: RegExp])[] = [
+  [/html/i, /^([sx]?html?|xht|php|aspx?|jsp)$/],
+  [/svg/i, /^svgz?$/],
+  [/[/+]xml|\/xsl/i, /^(xml|xslt?|x?html?|xht|svgz?|rss|atom)$/],
+  // Its parts have types of their own.
+  [/multipart/i, /^$/],
+];
 
 export type Span = { readonly offset: number; readonly length: number };
 
@@ -107,21 +116,62 @@ export function planOf(select: Selection, { etag, modifiedMs, lengthBytes }: Edg
   return { code: spans.length > 0 ? 206 : 416, spans };
 }
 
+/** In lower case; "" for none, as in "about" or "release-1.2". */
+const extensionOf = (name: string) => /\.(\d*[a-z][a-z\d]*)$/.exec(name.toLowerCase())?.[1] ?? "";
+
+/** Searches the whole value, since browsers take the last of several types. */
+const scriptedKinds = (type: string) => SCRIPTED.filter(([kind]) => kind.test(type));
+
+/** Whether a type would run script although the name promises other content. */
+function isDisguised(name: string, type: string): boolean {
+  const extension = extensionOf(name);
+  return extension !== "" && scriptedKinds(type).some(([, names]) => !names.test(extension));
+}
+
+const escaped = (text: string) =>
+  Array.from(new TextEncoder().encode(text), (byte) => `%${(byte + 256).toString(16).slice(1)}`)
+    .join("")
+    .toUpperCase();
+
+/** Encodes a file name that no header can hold (RFC 6266), so that an attachment stays one. */
+function dispositionOf(stored: string): string {
+  if (HEADER_VALUE.test(stored)) return stored;
+  const [, quoted, bare] =
+    /;\s*filename\s*=\s*(?:"((?:\\.|[^"\\])*)"|([^;]*))/is.exec(stored) ?? [];
+  const name = quoted?.replace(/\\(.)/gs, "$1") ?? bare?.trim();
+  const value = stored.replace(/[^\t -~]+/g, escaped);
+  if (name === undefined || /;\s*filename\*/i.test(stored)) return value;
+  return `${value}; filename*=UTF-8''${name.replace(/[^\w.-]+/g, escaped)}`;
+}
+
 function typeOf(name: string, stored = ""): string {
-  const usual = TYPES.get(name.slice(name.lastIndexOf(".") + 1).toLowerCase());
+  const usual = TYPES.get(extensionOf(name));
   if (stored && stored !== usual && !UNTYPED.test(stored)) return stored;
   if (usual === undefined) return "application/octet-stream";
   return /^text|json|xml/.test(usual) ? `${usual}; charset=utf-8` : usual;
 }
 
-/** The headers that describe a file: those that were stored with it, and its validators. */
-export function headersOf({ status, headers = {} }: Pick<ReadHead, "status" | "headers">) {
+export type Described = Pick<ReadHead, "status" | "headers" | "lacksHeaders">;
+
+/**
+ * The headers that describe a file: those that were stored with it, and its validators.
+ * @param ownType the server's own choice, which is trusted
+ */
+export function headersOf({ status, headers = {}, lacksHeaders }: Described, ownType?: string) {
   const isSent = ([name, value]: [string, string]) =>
     STORED_HEADER.test(name) && HEADER_VALUE.test(value);
   const stored = Object.fromEntries(Object.entries(headers).filter(isSent));
+  const { "content-disposition": disposition } = headers;
+  const type = ownType || typeOf(status.name, stored["content-type"]);
+  // While the stored headers are unknown, any page may be an attachment.
+  const isUntrusted = lacksHeaders
+    ? scriptedKinds(type).length > 0
+    : isDisguised(status.name, type);
   return {
     ...stored,
-    "content-type": typeOf(status.name, stored["content-type"]),
+    ...(disposition && { "content-disposition": dispositionOf(disposition) }),
+    ...(isUntrusted && !ownType && { "content-security-policy": "sandbox" }),
+    "content-type": type,
     "accept-ranges": "bytes",
     etag: status.etag,
     "last-modified": new Date(status.modifiedMs).toUTCString(),

@@ -184,7 +184,7 @@ async function logsReply({ query }: WebRequest, source: CommonSource): Promise<W
 
 /**
  * Headers for a download. Special characters of the name are percent-encoded in a second form of
- * it.
+ * it. Tags such as `<img>` ignore the disposition, so pages of other origins are refused, too.
  */
 export function attachment(name: string): Readonly<Record<string, string>> {
   const plain = name.replace(/[^\w.-]/g, "_");
@@ -192,7 +192,10 @@ export function attachment(name: string): Readonly<Record<string, string>> {
     /['()*]/g,
     (c) => `%${c.charCodeAt(0).toString(16)}`,
   );
-  return { "content-disposition": `attachment; filename="${plain}"; filename*=UTF-8''${encoded}` };
+  return {
+    "content-disposition": `attachment; filename="${plain}"; filename*=UTF-8''${encoded}`,
+    "cross-origin-resource-policy": "same-origin",
+  };
 }
 
 async function logDownload({ query }: WebRequest, source: CommonSource): Promise<WebReply> {

@@ -51,6 +51,8 @@ export type WebRequest = {
    * limits such requests itself. @param release is called then
    */
   readonly meter?: (release: () => void) => void;
+  /** Closes the connection, also in the middle of the answer. */
+  readonly disconnect?: () => void;
 };
 
 /** A body that is produced while it is sent. */
@@ -122,12 +124,14 @@ const KEEP_ALIVE_MS = 60_000;
 const PREFLIGHT_PATHS = "/edge/files/";
 /** Time for a refused client to read the reason. */
 const REFUSED_LINGER_MS = 1_000;
+/** A document runs no script, loads nothing, and is not framed. */
+export const NO_CONTENT_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
 const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   "cache-control": "no-store",
   "x-content-type-options": "nosniff",
   "referrer-policy": "no-referrer",
   "cross-origin-opener-policy": "same-origin",
-  "content-security-policy": "default-src 'none'; frame-ancestors 'none'; sandbox",
+  "content-security-policy": NO_CONTENT_POLICY,
 };
 
 export const json = (value: unknown, status = 200): WebReply => ({
@@ -236,7 +240,7 @@ export function pathParameter({ query, search }: WebRequest, name = "path"): str
 
 async function replyTo(
   incoming: IncomingMessage,
-  own: Pick<WebRequest, "signal" | "meter">,
+  own: Pick<WebRequest, "signal" | "meter" | "disconnect">,
   options: Pick<WebServerOptions, "handle" | "onError">,
 ): Promise<WebReply> {
   const { url = "", method = "" } = incoming;
@@ -375,7 +379,8 @@ export async function answer(
   else await pollSockets();
   const ends: (() => void)[] = [];
   const meter = (release: () => void) => void ends.push(release, exempt?.() ?? (() => {}));
-  const reply = await replyTo(incoming, { signal: aborter.signal, meter }, options);
+  const disconnect = () => void socket.destroy();
+  const reply = await replyTo(incoming, { signal: aborter.signal, meter, disconnect }, options);
   try {
     await send(reply, incoming, response, aborter.signal);
   } catch (error) {
