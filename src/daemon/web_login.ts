@@ -16,6 +16,7 @@ import { WatchedFile } from "../base/world/watched_file.ts";
 import {
   type Bearer,
   identify,
+  isForEdgeOnly,
   isToken,
   parseTokens,
   type TokenRules,
@@ -83,7 +84,7 @@ function userFinder(
   return (token) => {
     try {
       const bearer = identify(token, rules(), world.clock.wallMs());
-      return bearer.scope === undefined ? bearer : null;
+      return isForEdgeOnly(bearer) ? null : bearer;
     } catch (error) {
       if (!isRockpoolError(error, "UNAUTHENTICATED")) throw error;
       const hash = loginTokenHash(token);

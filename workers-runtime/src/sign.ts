@@ -20,9 +20,13 @@ export type TokenOptions = SignOptions & {
   readonly folder?: string;
   /** Limits it to this file. */
   readonly file?: string;
+  /** Limits each of its uploads to this length, and it to edge clients. */
+  readonly writeBytesMax?: number;
 };
 
 const SECRET_BYTES_MIN = 32;
+/** The root, or names that are neither empty nor dots: `/users/${id}` must not become `/users`. */
+const EXACT_PATH = /^(\/|(\/(?!\.\.?(\/|$))[^/]+)+)$/;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 const latin1 = (bytes: Uint8Array) => String.fromCharCode(...bytes);
 const base64url = (bytes: Uint8Array) =>
@@ -34,22 +38,29 @@ function need(holds: boolean, message: string): void {
 
 /** @throws EdgeError INVALID_ARGUMENT */
 export async function signToken(options: TokenOptions): Promise<string> {
-  const { secret, user, ttlMs, write = false, folder, file } = options;
+  const { secret, user, ttlMs, write = false, folder, file, writeBytesMax } = options;
   // A limit that is undefined by mistake must not give a token for everything.
   const limits = (["folder", "file"] as const).filter((name) => name in options);
   need(limits.length < 2, "Give a folder or a file, not both");
   for (const name of limits)
     need(
-      /^\/(?!(.*\/)?\.\.(\/|$))/s.test(options[name] ?? ""),
-      `The ${name} must be an absolute path without ".."`,
+      EXACT_PATH.test(options[name] ?? ""),
+      `The ${name} must be an absolute path without ".", "..", and empty names, also at its end`,
     );
+  const isSized = "writeBytesMax" in options;
+  need(
+    !isSized || (Number.isSafeInteger(writeBytesMax) && Number(writeBytesMax) >= 0),
+    "writeBytesMax must be a whole number from 0 on",
+  );
   need(/^\w[\w.@-]{0,255}$/.test(user ?? ""), `"${user}" is no name of a user`);
   need(ttlMs > 0 && Number.isFinite(ttlMs), "ttlMs must be a positive number");
   // As the cluster reads its file.
   const text = latin1(typeof secret === "string" ? utf8(secret) : (secret ?? [])).trim();
   need(text.length >= SECRET_BYTES_MIN, `The secret must have ${SECRET_BYTES_MIN} bytes or more`);
-  const claims = { user, write, expiresMs: Math.round(Date.now() + ttlMs), folder, file };
-  const signed = `${limits.length > 0 ? "rp2" : "rp1"}.${base64url(utf8(JSON.stringify(claims)))}`;
+  const expiresMs = Math.round(Date.now() + ttlMs);
+  const claims = { user, write, expiresMs, folder, file, writeBytesMax };
+  const prefix = isSized ? "rp3" : limits.length > 0 ? "rp2" : "rp1";
+  const signed = `${prefix}.${base64url(utf8(JSON.stringify(claims)))}`;
   const bytes = Uint8Array.from(text, (character) => character.charCodeAt(0));
   const hmac = { name: "HMAC", hash: "SHA-256" };
   const key = await crypto.subtle.importKey("raw", bytes, hmac, false, ["sign"]);

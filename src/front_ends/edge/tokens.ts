@@ -11,7 +11,8 @@
  * A signed token contains its user: `rp1.<base64url of JSON {user, write, expiresMs}>.<base64url of
  * HMAC-SHA256>`. The signature covers everything before the last dot. Comparisons take constant
  * time. A token for one `folder` or `file` names it among the claims, and begins with `rp2`, so
- * that masters that would ignore the limit refuse it.
+ * that masters that would ignore the limit refuse it. One with `writeBytesMax` begins with `rp3`
+ * for the same reason.
  * @module
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
@@ -24,6 +25,8 @@ const TOKEN_LENGTH_MIN = 16;
 const SECRET_BYTES_MIN = 32;
 const SIGNED_PREFIX = "rp1";
 const SCOPED_PREFIX = "rp2";
+const SIZED_PREFIX = "rp3";
+const SIGNED_TOKEN = /^rp[123]\./;
 const USER = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,255}$/;
 
 /** The user of a token. */
@@ -32,9 +35,14 @@ export type Bearer = {
   readonly canWrite: boolean;
   /** End of a signed token's validity. */
   readonly expiresMs?: number;
-  /** Only the edge gateway enforces this, so all other services must refuse the token. */
   readonly scope?: Scope;
+  /** Longest upload. */
+  readonly writeBytesMax?: number;
 };
+
+/** Only the edge gateway enforces a token's limits, so all other services must refuse it. */
+export const isForEdgeOnly = ({ scope, writeBytesMax }: Bearer) =>
+  scope !== undefined || writeBytesMax !== undefined;
 
 /**
  * Keyed by the SHA-256 of the token, so that the time of a look-up tells nothing about other
@@ -81,7 +89,7 @@ export function tokensWithout(text: string, user: string): string {
 
 /** Whether a text was made as a token, by the cluster or with its secret. */
 export function isToken(text: string): boolean {
-  return loginTokenHash(text) !== null || /^rp[12]\./.test(text);
+  return loginTokenHash(text) !== null || SIGNED_TOKEN.test(text);
 }
 
 /** The token in the `Authorization` header. */
@@ -106,14 +114,16 @@ const macOf = (text: string, secret: Uint8Array) =>
   createHmac("sha256", secret).update(text).digest();
 
 export function signToken(given: TokenClaims, secret: Uint8Array): string {
-  const { user, canWrite: write, expiresMs, scope } = given;
+  const { user, canWrite: write, expiresMs, scope, writeBytesMax } = given;
   const claims = JSON.stringify({
     user,
     write,
     expiresMs,
     ...(scope && { [scope.kind]: scope.path }),
+    writeBytesMax,
   });
-  const prefix = scope === undefined ? SIGNED_PREFIX : SCOPED_PREFIX;
+  const unsized = scope === undefined ? SIGNED_PREFIX : SCOPED_PREFIX;
+  const prefix = writeBytesMax === undefined ? unsized : SIZED_PREFIX;
   const text = `${prefix}.${Buffer.from(claims).toString("base64url")}`;
   return `${text}.${macOf(text, secret).toString("base64url")}`;
 }
@@ -130,22 +140,48 @@ function scopeOf({ folder, file }: Readonly<Record<string, unknown>>): Scope | n
   }
 }
 
+const fieldsOf = (claims: string): Readonly<Record<string, unknown>> =>
+  JSON.parse(Buffer.from(claims, "base64url").toString());
+
+/** Null unless the claims have all the limits that their prefix promises. */
+function limitsOf(prefix: string, fields: Readonly<Record<string, unknown>>) {
+  if (prefix === SIGNED_PREFIX) return {};
+  const { folder, file, writeBytesMax } = fields;
+  const scope = scopeOf(fields);
+  if (prefix === SCOPED_PREFIX) return scope && { scope };
+  if (typeof writeBytesMax !== "number" || writeBytesMax < 0) return null;
+  if (folder === undefined && file === undefined) return { writeBytesMax };
+  return scope && { scope, writeBytesMax };
+}
+
 /** Checks a signed token. @returns null when the signature is wrong or the token has expired */
 export function verifyToken(token: string, secret: Uint8Array, nowMs: number): Bearer | null {
-  const [prefix, claims = "", signature = "", ...rest] = token.split(".");
-  if ((prefix !== SIGNED_PREFIX && prefix !== SCOPED_PREFIX) || rest.length > 0) return null;
+  const [prefix = "", claims = "", signature = "", ...rest] = token.split(".");
+  if (!SIGNED_TOKEN.test(token) || rest.length > 0) return null;
   const given = Buffer.from(signature, "base64url");
   const wanted = macOf(`${prefix}.${claims}`, secret);
   if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) return null;
   // The signature proves that its maker has the secret.
-  const fields: Record<string, unknown> = JSON.parse(Buffer.from(claims, "base64url").toString());
+  const fields = fieldsOf(claims);
   const { user, write, expiresMs } = fields;
   if (typeof user !== "string" || !USER.test(user)) return null;
   if (typeof expiresMs !== "number" || expiresMs <= nowMs) return null;
-  const bearer = { user, canWrite: write === true, expiresMs };
-  if (prefix === SIGNED_PREFIX) return bearer;
-  const scope = scopeOf(fields);
-  return scope === null ? null : { ...bearer, scope };
+  const limits = limitsOf(prefix, fields);
+  return limits && { user, canWrite: write === true, expiresMs, ...limits };
+}
+
+/**
+ * Names the tenant whose share of memory an accepted token uses. Signed tokens for the same user
+ * and path are one tenant, since a visitor can often get any number of them.
+ */
+export function tenantOf(token: string | null): string {
+  if (token === null || !SIGNED_TOKEN.test(token)) return digest(token ?? "");
+  try {
+    const { user, folder, file } = fieldsOf(token.split(".")[1] ?? "");
+    return `${user} ${folder ?? file ?? ""}`;
+  } catch {
+    return digest(token); // a token of the file may have any form
+  }
 }
 
 export type TokenRules = {

@@ -5,7 +5,8 @@
  */
 import { readFileSync } from "node:fs";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
-import { parsePath } from "../../../base/common/path.ts";
+import { type Path, parsePath } from "../../../base/common/path.ts";
+import { parseSizeBytes } from "../../../base/common/units.ts";
 import { masterWebAddresses } from "../../../base/conf/cluster.ts";
 import { EdgeKeys } from "../../../base/conf/edge_keys.ts";
 import { formatHostPort } from "../../../base/conf/key_spec.ts";
@@ -69,8 +70,26 @@ function signed(session: Session, given: Given, claims: Omit<TokenClaims, "expir
   );
 }
 
+/** Refuses what parsing would drop, so that an empty variable in `/users/$ID` widens no token. */
+function exactPath(given: string): Path {
+  const path = parsePath(given);
+  if (path === given) return path;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `The path "${given}" has an empty name or "."`,
+    `If you mean ${path}, write that`,
+  );
+}
+
+function writeBytesMaxOf(text: string): number {
+  const bytes = parseSizeBytes(text);
+  if (bytes !== null && bytes >= 0) return bytes;
+  throw new RockpoolError("INVALID_ARGUMENT", `"${text}" is no size`, "Write one such as 10MB");
+}
+
 export const sign: Command = {
-  usage: "<user> [--read] [--folder PATH] [--minutes N] [--days N] [--secret FILE]",
+  usage:
+    "<user> [--read] [--folder PATH] [--write-max SIZE] [--minutes N] [--days N] [--secret FILE]",
   summary: "Signs a token that expires, and may be limited to a folder.",
   flags: [
     { names: ["read"], help: "the token only allows reading" },
@@ -78,6 +97,11 @@ export const sign: Command = {
       names: ["folder"],
       value: "PATH",
       help: "the token works only below it, and only for edge clients",
+    },
+    {
+      names: ["write-max"],
+      value: "SIZE",
+      help: "its longest upload; it then works only for edge clients",
     },
     ...COMMON_FLAGS,
   ],
@@ -94,10 +118,11 @@ export const sign: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const [user = ""] = given.positional;
-    const folder = given.value("folder");
+    const [folder, size] = [given.value("folder"), given.value("write-max")];
     const claims = {
       ...{ user, canWrite: !given.has("read") },
-      ...(folder !== undefined && { scope: { kind: "folder", path: parsePath(folder) } as const }),
+      ...(folder !== undefined && { scope: { kind: "folder", path: exactPath(folder) } as const }),
+      ...(size !== undefined && { writeBytesMax: writeBytesMaxOf(size) }),
     };
     await say(session.console, signed(session, given, claims));
     return EXIT_OK;
@@ -138,7 +163,7 @@ export const link: Command = {
   argumentsMax: 2,
   async run(session, given) {
     const [user = "", file = ""] = given.positional;
-    const path = parsePath(file);
+    const path = exactPath(file);
     const token = signed(session, given, { user, canWrite: false, scope: { kind: "file", path } });
     const encoded = path.split("/").map(encodeURIComponent).join("/");
     const base = baseOf(session, given.value("url"));
