@@ -486,6 +486,8 @@ export interface Disks {
   realRoot(): Promise<string | null>;
   /** Whether a path below the root is a symbolic link. */
   isLink(path: string): Promise<boolean>;
+  /** Whether a directory has a symbolic link at any depth. */
+  holdsLink(path: string): Promise<boolean>;
 }
 
 /** The store shows changes before they are durable. */

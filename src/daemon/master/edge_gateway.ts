@@ -6,6 +6,7 @@
 import { EdgeKeys } from "../../base/conf/edge_keys.ts";
 import { parseHostPort } from "../../base/conf/key_spec.ts";
 import { dialTls } from "../../base/conf/security_keys.ts";
+import { UserKeys } from "../../base/conf/user_keys.ts";
 import type { Reading } from "../../base/telemetry/metrics.ts";
 import { blockUrlPath } from "../../front_ends/edge/block_url.ts";
 import { EdgeGateway } from "../../front_ends/edge/gateway.ts";
@@ -36,6 +37,12 @@ function urlSigner({ configuration, world }: DaemonContext) {
     const expiresMs = Math.min(world.clock.wallMs() + URL_LIFE_MS, tokenExpiresMs);
     return `${scheme}://${web}${blockUrlPath(blockId, expiresMs, secret())}`;
   };
+}
+
+/** As on a mount, a file beyond the cache overflows to its store, unless this host forbids that. */
+function writerOptions({ configuration }: DaemonContext) {
+  const isChosen = configuration.setNames().includes(UserKeys.ufsTierEnabled.key);
+  return { ...EDGE_CLIENT, via: VIA, defaults: isChosen ? {} : { mayOverflow: true } };
 }
 
 export type MasterEdge = {
@@ -76,7 +83,7 @@ export function createMasterEdge(
     parts,
     client: () => front.client.get(),
     reader: front.reader,
-    clientOf: (user) => new LazyClient(configuration, user, { ...EDGE_CLIENT, via: VIA }),
+    clientOf: (user) => new LazyClient(configuration, user, writerOptions(context)),
     urlOf: urlSigner(context),
     watch: parts.watch.callWatch(),
   });

@@ -122,6 +122,9 @@ export class WatchedUfs implements UnderFileSystem {
   isLink(path: string) {
     return this.#work(() => this.#inner.isLink(path));
   }
+  holdsLink(path: string) {
+    return this.#work(() => this.#inner.holdsLink(path));
+  }
   innerDiskOf(path: string) {
     return this.#inner.innerDiskOf(path);
   }

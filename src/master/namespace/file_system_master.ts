@@ -32,6 +32,7 @@ import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
 import { UserChanges } from "../leader/store_ops/user_changes.ts";
+import { StoreLinks } from "../leader/sync/store_links.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
 import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
@@ -119,6 +120,7 @@ export type NamespaceServices = {
   readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
+  readonly storeLinks: StoreLinks;
   /** Applies TTL actions. */
   readonly ttl: Pick<TtlChecker, "onExpired">;
   /** See `UfsLoader.cachedPartOf`. A standby cannot know, and returns the whole path. */
@@ -211,6 +213,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     posix: new PosixCalls(calls),
     edits: new FileEdits(calls),
     storeChanges: new StoreChanges(stores),
+    storeLinks: new StoreLinks(leader),
     blockNamespace: new JournaledBlocks({
       ...leader,
       lazy,

@@ -229,6 +229,14 @@ export async function shownTarget(root: string, path: string): Promise<string | 
   return target === realRoot ? null : target;
 }
 
+export async function holdsLink(tree: TreeStore, directory: string): Promise<boolean> {
+  for (const { name, kind } of (await tree.entries(directory)) ?? []) {
+    if (kind === "link") return true;
+    if (kind === "directory" && (await holdsLink(tree, join(directory, name)))) return true;
+  }
+  return false;
+}
+
 /** Whether a link ends at the file that has a name, which is no link itself. */
 export async function leadsTo(alias: string, path: string): Promise<boolean> {
   const end = await realpath(alias).catch(nullIfNowhere);

@@ -69,6 +69,7 @@ import { meetsCondition } from "./local_inodes.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
+  holdsLink,
   isInside,
   isTaken,
   leadsOut,
@@ -357,6 +358,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       if (clean === this.#root) return false;
       return (await lstat(clean).catch(nullIfNowhere))?.isSymbolicLink() === true;
     });
+  }
+
+  holdsLink(path: string): Promise<boolean> {
+    return this.#atOnce("look into", [path], async (check) =>
+      holdsLink(this.#treeFor(check), await this.#locate(path)),
+    );
   }
 
   async requireFolder(): Promise<void> {

@@ -6,6 +6,7 @@ import { isFileId } from "../../../base/common/ids.ts";
 import { childOf, type Path, parentOf } from "../../../base/common/path.ts";
 import type { Command } from "../../../master/model/command.ts";
 import { type NamespaceView, targetOf } from "../../../master/model/inode_tree.ts";
+import { allLeases, type Lease } from "../../../master/model/lease.ts";
 import type { EdgeChange } from "../ports.ts";
 import { UPLOAD_PREFIX } from "./upload.ts";
 
@@ -35,7 +36,13 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
     case "publishFile": {
       const named = command.place?.path ?? command.path;
       const isMoved = named !== command.path && targetOf(view.walk(command.path)) === null;
-      return [...(isMoved ? [change("deleted", command.path)] : []), change("completed", named)];
+      // A staged file that replaces none is new to watchers.
+      const isNew = command.place?.path === command.path && !command.place.isOverwrite;
+      return [
+        ...(isMoved ? [change("deleted", command.path)] : []),
+        ...(isNew ? [change("created", named)] : []),
+        change("completed", named),
+      ];
     }
     case "revokeLease":
       return targetOf(view.walk(command.path)) === null ? [change("deleted", command.path)] : [];
@@ -127,11 +134,14 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
   }
 }
 
-/** The directories that may have been made for a staged file, from the top. */
+/** The directories that were made for a staged file, from the top. */
 function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
   const { inodes } = view.walk(parentOf(path));
   const parent = inodes.at(-1);
   if (parent?.kind !== "directory" || parent.childVersion > 0) return [];
+  const isOfThatEntry = (lease: Lease) =>
+    lease.path === path && view.inode(lease.fileId)?.createdMs === parent.createdMs;
+  if (!allLeases(view).some(isOfThatEntry)) return [];
   return inodes
     .slice(1)
     .filter(({ createdMs }) => createdMs === parent.createdMs)

@@ -12,6 +12,7 @@ import { HeaderCache } from "../../../base/world/header_cache.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { MasterState } from "../../../master/commands/state_machine.ts";
 import type { Call, FileInfo, OperationId } from "../../../master/model/api.ts";
+import { targetOf } from "../../../master/model/inode_tree.ts";
 import { hasLeases } from "../../../master/model/lease.ts";
 import { mayFind, mayTraverse } from "../../../master/model/permissions.ts";
 import type { NamespaceServices } from "../../../master/namespace/file_system_master.ts";
@@ -34,7 +35,7 @@ import type { EdgeStatus } from "../words.ts";
 import { type FileDeps, OpenEdgeFile } from "./open_file.ts";
 import { upload } from "./upload.ts";
 
-/** Maximum number of users that edge clients write for at the same time. */
+/** Idle clients are closed beyond this number. The memory budget limits the busy ones. */
 const WRITERS_MAX = 64;
 const READ_BIT = 4;
 export const VIA = "edge";
@@ -51,7 +52,7 @@ function operationId(hex: string | null): OperationId | null {
 
 export type EdgeFilesDeps = FileDeps & {
   readonly parts: {
-    readonly namespace: Pick<NamespaceServices, "fileSystem">;
+    readonly namespace: Pick<NamespaceServices, "fileSystem" | "storeLinks">;
     readonly principals: Principals;
     readonly state: MasterState;
   };
@@ -69,6 +70,10 @@ export class EdgeFiles implements EdgeFilesPort {
 
   constructor(deps: EdgeFilesDeps) {
     this.#deps = deps;
+  }
+
+  get storeLinks() {
+    return this.#deps.parts.namespace.storeLinks;
   }
 
   async close(): Promise<void> {
@@ -150,17 +155,18 @@ export class EdgeFiles implements EdgeFilesPort {
     const { ifMatch } = options;
     const seen = ifMatch === undefined ? undefined : await this.#matching(user, path, ifMatch);
     const writer = this.#writer(user);
+    const { state } = this.#deps.parts;
+    const target = {
+      client: () => writer.client.get(),
+      hasLeases: hasLeases(state.view),
+      isTaken: () => targetOf(state.view.walk(parsePath(path))) !== null,
+    };
     writer.uses++;
     try {
-      return await upload(
-        await writer.client.get(),
-        path,
-        body,
-        { ...options, seen },
-        hasLeases(this.#deps.parts.state.view),
-      );
+      return await upload(target, path, body, { ...options, seen });
     } finally {
       writer.uses--;
+      this.#dropIdleWriters();
     }
   }
 
@@ -230,26 +236,22 @@ export class EdgeFiles implements EdgeFilesPort {
     return recorded(this.#deps.watch, { path, request, context }, run);
   }
 
-  /** The client for a user; the least recently used idle one is closed if there are too many. */
   #writer(user: string): Writer {
     const writer = this.#writers.get(user) ?? {
       client: this.#deps.clientOf(user),
       uses: 0,
     };
-    if (!this.#writers.delete(user) && this.#writers.size >= WRITERS_MAX) this.#dropIdleWriter();
+    this.#writers.delete(user);
     this.#writers.set(user, writer);
     return writer;
   }
 
-  #dropIdleWriter(): void {
-    const [user, writer] = [...this.#writers].find(([, { uses }]) => uses === 0) ?? [];
-    if (user === undefined || writer === undefined)
-      throw new RockpoolError(
-        "RESOURCE_EXHAUSTED",
-        `${WRITERS_MAX} users are writing through this master now`,
-        "Write again in a moment",
-      );
-    this.#writers.delete(user);
-    void writer.client.close();
+  #dropIdleWriters(): void {
+    for (const [user, { client, uses }] of this.#writers) {
+      if (this.#writers.size <= WRITERS_MAX) return;
+      if (uses > 0) continue;
+      this.#writers.delete(user);
+      client.close().catch(() => {}); // it has never connected
+    }
   }
 }

@@ -1,19 +1,23 @@
 /**
- * Writes the file of an edge client. An overwrite is staged, so the old file outlasts a failure.
+ * Writes the file of an edge client. It is staged, so a failure, also of this master, leaves its
+ * name as it was.
  * @module
  */
 import { randomUUID } from "node:crypto";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import { META } from "../../../base/common/object_headers.ts";
 import { childOf, nameOf, parentOf, parsePath } from "../../../base/common/path.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { SeenPath } from "../../../client/master_options.ts";
 import { closed } from "../../../client/write/closed.ts";
 import { encodeAttributes } from "../../s3/attributes.ts";
+import { Evicted, Overloaded } from "../memory_budget.ts";
 import type { EdgeBody, EdgeWriteOptions } from "../ports.ts";
 import { edgeStatus } from "../status.ts";
 import type { EdgeStatus } from "../words.ts";
+import { withoutLinkFile } from "./link_uploads.ts";
 
 /** Until all masters are upgraded, and in older clients, an upload has such a name. */
 export const UPLOAD_PREFIX = ".rockpool-upload-";
@@ -28,26 +32,43 @@ function attributesOf(given: Readonly<Record<string, string>>) {
   });
 }
 
+export type UploadTarget = {
+  readonly client: () => Promise<Pick<FileSystem, "createFile">>;
+  readonly hasLeases: boolean;
+  /** Whether the namespace has something at the upload's path. */
+  readonly isTaken: () => boolean;
+};
+
+/**
+ * Staging takes any name, so a taken one would be refused only after the last byte. A plain create
+ * refuses it now, or removes what a dead writer has left there.
+ */
+async function requireFree(client: Pick<FileSystem, "createFile">, path: string): Promise<void> {
+  await closed((await client.createFile(path)).destroy());
+}
+
 /** If the body fails, or the signal fires before its end, nothing changes. */
 export async function upload(
-  client: Pick<FileSystem, "createFile">,
+  target: UploadTarget,
   path: string,
   body: EdgeBody,
   options: EdgeWriteOptions & { readonly seen?: SeenPath | undefined },
-  hasLeases: boolean,
 ): Promise<EdgeStatus> {
+  const [client, { hasLeases }] = [await target.client(), target];
   const { isOverwrite, operation, signal, headers, seen } = options;
   const isNamed = isOverwrite && !hasLeases;
   const first = isNamed ? childOf(parentOf(parsePath(path)), UPLOAD_PREFIX + randomUUID()) : path;
   const out = await client.createFile(first, {
-    isStaged: isOverwrite && hasLeases,
+    isStaged: hasLeases,
     signal,
     ...(headers && { xattr: attributesOf(headers) }),
   });
   out.on("error", () => undefined); // the next call reports it
   out.dropOn(signal);
   try {
-    await pipeline(Readable.from(body.chunks, { objectMode: false }), out, { signal, end: false });
+    if (hasLeases && !isOverwrite && target.isTaken()) await requireFree(client, path);
+    const { chunks } = options.isConfined ? withoutLinkFile(path, body) : body;
+    await pipeline(Readable.from(chunks, { objectMode: false }), out, { signal, end: false });
     const swap = isOverwrite && { path, isOverwrite, operationId: operation ?? undefined };
     const status = await out.publish({
       ...swap,
@@ -66,6 +87,8 @@ export async function upload(
     );
   } catch (error) {
     await closed(out.destroy()); // until then, it may still complete the file
-    throw error;
+    // The writer has looked for space already, so the client need not send it all again.
+    const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && !(error instanceof Evicted);
+    throw isFull ? new Overloaded(error.message, error.remedy) : error;
   }
 }
