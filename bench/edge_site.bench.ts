@@ -6,6 +6,7 @@
  * - `scaling`: throughput with one and three workers whose links carry 10 MB/s, as the leader's does.
  * - `cpu`: the leader's CPU for each GB, in cached reads of 2 and 8 MiB, and cold ones of 8 MiB.
  * - `memory`: what 1,000 paused downloads through the leader add to its memory.
+ * - `overload`: the leader's peak memory under ten times the load that 256 MB admit.
  *
  * `--parts=latency,cpu` selects parts.
  * @module
@@ -95,8 +96,8 @@ async function relay(port: number, out: Pass, back: Pass): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`; // it listens on TCP
 }
 
-async function startSite(workers: number) {
-  const definitions = [`rockpool.edge.secret.path=${join(folder, "secret")}`];
+async function startSite(workers: number, settings: readonly string[]) {
+  const definitions = [`rockpool.edge.secret.path=${join(folder, "secret")}`, ...settings];
   const cluster = await LocalCluster.start({ masters: 1, workers, definitions });
   const files = await FileSystem.connect({ masters: cluster.masters });
   const signed = { secret: SECRET, user: cluster.user, ttlMs: 3_600_000 };
@@ -107,8 +108,12 @@ async function startSite(workers: number) {
 
 type Site = Awaited<ReturnType<typeof startSite>>;
 
-async function withSite<T>(workers: number, run: (site: Site) => Promise<T>): Promise<T> {
-  const site = await startSite(workers);
+async function withSite<T>(
+  workers: number,
+  run: (site: Site) => Promise<T>,
+  settings: readonly string[] = [],
+): Promise<T> {
+  const site = await startSite(workers, settings);
   try {
     return await run(site);
   } finally {
@@ -244,6 +249,33 @@ async function memory({ cluster, files, masters, signed, token }: Site) {
   return { served, addedMiB, statusMs };
 }
 
+/** 320 uploads of 8 MiB at once from four users, beside 200 paused downloads. */
+async function overload({ cluster, files, masters, signed }: Site) {
+  await files.writeFile("/film", randomBytes(32 * MIB));
+  await files.createDirectory("/in", { mode: 0o777 });
+  const [pid, piece] = [cluster.pid("master", 1), randomBytes(MIB)];
+  const upload = async (_: unknown, at: number) => {
+    const token = await edge.signToken({ ...signed, user: `user${at % 4}`, write: true });
+    const client = edge.connect({ masters, token, budgetMs: 120_000, stallMs: 60_000 });
+    let left = 8;
+    const source = new ReadableStream({ pull: (to) => (left-- ? to.enqueue(piece) : to.close()) });
+    await edge.writeFile(client, `/in/${at}`, source).finally(() => client.close());
+  };
+  await upload(null, 1000);
+  const beforeBytes = privateBytes(pid);
+  let peakBytes = 0;
+  const sampling = setInterval(() => {
+    peakBytes = Math.max(peakBytes, privateBytes(pid));
+  }, 100);
+  const downloads = await pausedDownloads(await edge.signUrl(masters, "/film", signed), 200);
+  const ends = await Promise.allSettled(Array.from({ length: 320 }, upload));
+  clearInterval(sampling);
+  for (const download of downloads) download.destroy();
+  const failures = ends.flatMap((end) => (end.status === "rejected" ? `${end.reason}` : []));
+  const stored = ends.length - failures.length;
+  return { stored, failures: [...new Set(failures)], addedMiB: (peakBytes - beforeBytes) / MIB };
+}
+
 const PARTS = {
   latency: () => withSite(1, latency),
   scaling,
@@ -253,12 +285,19 @@ const PARTS = {
       coldSecondsPerGB: await coldCpu(site),
     })),
   memory: () => withSite(1, memory),
+  overload: () => withSite(1, overload, ["rockpool.edge.memory.max=256MB"]),
 };
 
 writeFileSync(join(folder, "secret"), SECRET);
 try {
   const results: Record<string, unknown> = {};
-  for (const part of chosen("parts", ["latency", "scaling", "cpu", "memory"] as const)) {
+  for (const part of chosen("parts", [
+    "latency",
+    "scaling",
+    "cpu",
+    "memory",
+    "overload",
+  ] as const)) {
     results[part] = await PARTS[part]();
     console.log(part, results[part]);
   }

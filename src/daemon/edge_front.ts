@@ -41,7 +41,10 @@ export class EdgeFront {
 
   constructor({ configuration, telemetry, world }: DaemonContext, options: FrontOptions) {
     const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
-    const memory = new MemoryBudget(configuration.get(EdgeKeys.edgeMemoryMax));
+    const memory = new MemoryBudget(configuration.get(EdgeKeys.edgeMemoryMax), {
+      timeoutMs: Math.max(0, configuration.get(EdgeKeys.edgeAdmissionTimeout)),
+      world,
+    });
     const tls = dialTls(configuration);
     this.#allowsAllOrigins = origins.includes("*");
     this.shared = {

@@ -16,6 +16,7 @@ import { buildRelease, hasRelease } from "../process/released_build.ts";
 import { pausedDownloads } from "./downloads.ts";
 
 const RELEASE = "28799a2";
+const LAST_RELEASE = "a99835b";
 const SECRET = randomBytes(32).toString("hex");
 /** More than the kernel buffers for a connection. */
 const FILM = randomBytes(16 << 20);
@@ -58,22 +59,25 @@ test("slow downloads of one token exceed the limit of the web port's connections
   }
 });
 
-test("a full master says why at once, answers metadata calls, and recovers", async (t) => {
-  const { cluster, connect, link } = await start(t, ["rockpool.edge.memory.max=8MB"]);
+test("without a wait, a token beyond its share learns why at once, and recovers", async (t) => {
+  const settings = ["rockpool.edge.memory.max=32MB", "rockpool.edge.admission.timeout=0"];
+  const { cluster, connect, link } = await start(t, settings);
+  const token = new URL(link).searchParams.get("token");
   const downloads = [];
   do downloads.push(...(await pausedDownloads(link, 1)));
   while (downloads.at(-1)?.statusCode === 200);
   const refusal = await buffer(downloads.at(-1) ?? assert.fail());
-  assert.match(refusal.toString(), /fill the 8 MiB/);
+  assert.match(refusal.toString(), /fill the 32 MiB/);
   for (const http of [true, false]) {
-    const client = connect({ http, direct: false, hedgeMs: 60_000 });
+    const client = connect({ token, http, direct: false, hedgeMs: 60_000 });
     await assert.rejects(client.read("/film"), { remedy: /rockpool\.edge\.memory\.max/ });
     assert.equal((await client.status("/film")).name, "film");
     assert.equal(client.counts.retries, 0);
   }
+  assert.ok(FILM.equals(await connect({ direct: false }).read("/film")), "another token is served");
   for (const download of downloads) download.destroy();
   await cluster.until("there is room", async () => (await fetch(link, { method: "HEAD" })).ok);
-  const client = connect({ direct: false });
+  const client = connect({ token, direct: false });
   await cluster.until("a download fits", () =>
     client.read("/film").then(
       (bytes) => FILM.equals(bytes),
@@ -82,22 +86,37 @@ test("a full master says why at once, answers metadata calls, and recovers", asy
   );
 });
 
-describe(`with release ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
-  async function use(from: EdgePackage, client: ReturnType<EdgePackage["connect"]>) {
-    assert.ok(FILM.equals(await client.read("/film")));
-    const request = new Request("http://x/", { headers: { range: "bytes=-9" } });
-    const part = await from.respond(client, request, "/film");
-    assert.ok(FILM.subarray(-9).equals(Buffer.from(await part.arrayBuffer())));
-    await from.writeFile(client, "/a", FILM.subarray(0, 3_000_000), { overwrite: true });
-    await from.rename(client, "/a", "/b");
-    assert.equal((await client.status("/b")).lengthBytes, 3_000_000);
-  }
+async function use(from: EdgePackage, client: ReturnType<EdgePackage["connect"]>) {
+  assert.ok(FILM.equals(await client.read("/film")));
+  const request = new Request("http://x/", { headers: { range: "bytes=-9" } });
+  const part = await from.respond(client, request, "/film");
+  assert.ok(FILM.subarray(-9).equals(Buffer.from(await part.arrayBuffer())));
+  await from.writeFile(client, "/a", FILM.subarray(0, 3_000_000), { overwrite: true });
+  await from.rename(client, "/a", "/b");
+  assert.equal((await client.status("/b")).lengthBytes, 3_000_000);
+}
 
-  test("its client uses this cluster", async (t) => {
-    const old = await edgePackage(dirname(dirname(buildRelease(RELEASE))));
-    await use(old, (await start(t)).connect({}, old));
+for (const release of [RELEASE, LAST_RELEASE])
+  test(`the client of ${release} uses this cluster`, { skip: !hasRelease(release) }, async (t) => {
+    const old = await edgePackage(dirname(dirname(buildRelease(release))));
+    const client = (await start(t, ["rockpool.edge.memory.max=32MB"])).connect({}, old);
+    await use(old, client);
+    // Most of these wait for admission.
+    const upload = (_: unknown, at: number) => old.writeFile(client, `/${at}`, FILM.subarray(-4e6));
+    await Promise.all(Array.from({ length: 12 }, upload));
+    assert.ok(FILM.subarray(-4e6).equals(await client.read("/11")));
   });
 
+test(`this client uses a cluster of ${LAST_RELEASE}, which refuses a limit that it would ignore`, {
+  skip: !hasRelease(LAST_RELEASE),
+}, async (t) => {
+  const { connect, signed } = await start(t, [], { cli: buildRelease(LAST_RELEASE) });
+  await use(edge, connect());
+  const token = await edge.signToken({ ...signed, write: true, writeBytesMax: 5 });
+  await assert.rejects(connect({ token }).status("/film"), { status: "UNAUTHENTICATED" });
+});
+
+describe(`with release ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
   test("this client uses its cluster, which refuses what it would get wrong", async (t) => {
     const { connect, signed } = await start(t, [], { cli: buildRelease(RELEASE) });
     await use(edge, connect());

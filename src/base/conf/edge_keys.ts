@@ -6,6 +6,7 @@
 import {
   BOOLEAN,
   DATASIZE,
+  DURATION,
   integer,
   keySpec,
   LIST,
@@ -43,7 +44,11 @@ export const EdgeKeys = {
   ),
   edgeMemoryMax: keySpec("rockpool.edge.memory.max", DATASIZE, "512MB", {
     scope: "SERVER",
-    doc: "Memory of a master or worker for the connections and transfers of edge clients; a slow download takes 320 KiB",
+    doc: "Memory of a master or worker for the connections and transfers of edge clients; a slow download takes 320 KiB, and a long upload 8 MiB",
+  }),
+  edgeAdmissionTimeout: keySpec("rockpool.edge.admission.timeout", DURATION, "1min", {
+    scope: "SERVER",
+    doc: "How long an upload waits for that memory while its token's queue does not move; a download waits at most 5 s; 0: they are refused at once",
   }),
   edgeWriteMax: unsetKeySpec("rockpool.edge.write.max", DATASIZE, {
     scope: "MASTER",

@@ -11,13 +11,9 @@ import { plainText, type WebHandler, type WebReply, type WebRequest } from "../w
 import { allowedBlock, BLOCK_PATH } from "./block_url.ts";
 import { stretchesOf } from "./chunks.ts";
 import { type ClusterReader, type LocalBlocks, localChunks } from "./cluster_reader.ts";
-import {
-  downloadBytes,
-  type MemoryBudget,
-  Overloaded,
-  type Pacing,
-  paced,
-} from "./memory_budget.ts";
+import { type MemoryBudget, Overloaded } from "./memory_budget.ts";
+import { admitDownload, metered } from "./open_read.ts";
+import { downloadBytes, type Pacing, paced } from "./pacing.ts";
 import type { EdgeChunks } from "./ports.ts";
 import { stretchedBytes } from "./stretches.ts";
 
@@ -30,6 +26,9 @@ export type BlockRouteDeps = {
   readonly origins: readonly string[];
   readonly clock: Clock;
 };
+
+/** A signed URL names no token. A refused client reads through the leader, which knows it. */
+const BLOCK_READERS = { tenant: "blocks", mayWait: false };
 
 type Source = Pick<Pacing, "read"> & { readonly lengthBytes: number; readonly isLocal: boolean };
 
@@ -85,8 +84,9 @@ async function serve(id: BlockId, request: WebRequest, deps: BlockRouteDeps): Pr
     };
   const { start, end, isPart } = range;
   const hasSums = query.get("sums") === "1";
-  const release = memory.forTransfer(downloadBytes(end - start));
-  const pieces = bodyOf(paced({ memory, read }, start, end - start), hasSums);
+  const client = { ...BLOCK_READERS, memory, signal, onEvict: () => request.disconnect?.() };
+  const { rate, release } = await admitDownload(client, downloadBytes(end - start));
+  const pieces = bodyOf(metered(paced({ memory, read }, start, end - start), rate), hasSums);
   return {
     status: isPart ? 206 : 200,
     contentType: "application/octet-stream",

@@ -6,6 +6,7 @@
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
+import { abortable } from "../../base/world/waiting.ts";
 import { crcOf, piecesOf } from "./chunks.ts";
 import { Credit, cancelled } from "./credit.ts";
 import {
@@ -16,6 +17,7 @@ import {
   HEADER_BYTES,
   SEALED_HEADER_BYTES,
 } from "./frame.ts";
+import { FIRST_UPLOAD_BYTES, type Transfer } from "./memory_budget.ts";
 import type { EdgeChunk, EdgeCounters, EdgeWire } from "./ports.ts";
 import { failureOf } from "./single_calls.ts";
 
@@ -27,6 +29,8 @@ export const BUFFERED_BYTES_MAX = 1024 * 1024;
  */
 export const UPLOAD_WINDOW_BYTES = 1024 * 1024;
 const UPLOAD_FRAMES_MAX = 4096;
+/** Not 0, since nobody reports when a ping or pong has left. */
+export const FLUSHED_BYTES = 16 * 1024;
 
 export type CallDeps = {
   readonly wire: EdgeWire;
@@ -50,7 +54,9 @@ export class EdgeCall {
   #arrived: Uint8Array[] = [];
   #arrivedBytes = 0;
   #hasArrivedAll = false;
-  #isUpload = false;
+  /** Null unless it is an upload. */
+  #upload: Transfer | null = null;
+  #uploadFailure: RockpoolError | null = null;
   #wake: (() => void) | null = null;
   #creditAwaitedMs: number | null = null;
 
@@ -65,6 +71,11 @@ export class EdgeCall {
     return this.#aborter.signal;
   }
 
+  /** True for an upload that waits for memory. */
+  get awaitsAdmission(): boolean {
+    return this.#upload?.isWaiting() === true;
+  }
+
   abort(): void {
     this.#aborter.abort(cancelled());
     this.#wake?.();
@@ -76,15 +87,20 @@ export class EdgeCall {
     this.#creditAwaitedMs ??= this.credit.isAwaited ? nowMs : null;
     if (this.#creditAwaitedMs === null || nowMs - this.#creditAwaitedMs <= creditWaitMs)
       return false;
-    this.fail(
+    this.cutOff(
       new RockpoolError(
         "UNAVAILABLE",
         "What was asked for is not taken",
         "Read on from where it stood",
       ),
     );
-    this.abort();
     return true;
+  }
+
+  /** Ends a read with an error, unless it has ended. */
+  cutOff(error: RockpoolError): void {
+    if (!this.signal.aborted) this.fail(error);
+    this.abort();
   }
 
   /** Sends a JSON document. By default this is the last frame. */
@@ -141,42 +157,63 @@ export class EdgeCall {
    * upload
    */
   arrived(bytes: Uint8Array, isLast: boolean): boolean {
-    if (!this.#isUpload || this.#hasArrivedAll) return false;
+    if (this.#upload === null || this.#hasArrivedAll) return false;
     if (this.#arrived.length >= UPLOAD_FRAMES_MAX) return false;
     if (bytes.length === 0 && !isLast) return false;
     this.#arrivedBytes += bytes.length;
-    if (this.#arrivedBytes > UPLOAD_WINDOW_BYTES) return false;
-    this.#arrived.push(bytes);
+    const windowBytes = this.awaitsAdmission ? FIRST_UPLOAD_BYTES : UPLOAD_WINDOW_BYTES;
+    if (this.#arrivedBytes > windowBytes) return false;
+    // A short frame would keep all that the socket has read with it.
+    this.#arrived.push(bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes);
     this.#hasArrivedAll = isLast;
     this.#wake?.();
     return true;
   }
 
   /**
-   * Allows the client to send. Must be called before any `await`, since its frames may already be
-   * here.
+   * Allows the client to send, and opens the whole window once the upload is admitted. Must be
+   * called before any `await`, since its frames may already be here.
+   * @throws as `Transfer.admitted`
    */
-  expectUpload(): void {
-    this.#isUpload = true;
+  async acceptUpload(transfer: Transfer): Promise<void> {
+    this.#upload = transfer;
+    await transfer.admitted;
+    this.#giveCredit(UPLOAD_WINDOW_BYTES - FIRST_UPLOAD_BYTES);
   }
 
-  /** Tells a client that has more of its upload to send that the connection works. */
-  showProgress(): void {
-    const isAwaited = this.#isUpload && !this.#hasArrivedAll;
-    if (isAwaited && this.#arrivedBytes < UPLOAD_WINDOW_BYTES)
+  /** Makes the body of an upload fail. One that has arrived whole is left to end. */
+  failUpload(error: RockpoolError): void {
+    if (!this.#hasArrivedAll) this.#uploadFailure = error;
+    this.#wake?.();
+  }
+
+  /**
+   * Tells the client that its upload waits for admission, or that its bytes are still arriving.
+   * @param isArriving whether the connection has had bytes since the last call
+   */
+  showProgress(isArriving: boolean): void {
+    const isAwaited = !this.#hasArrivedAll && this.#arrivedBytes < UPLOAD_WINDOW_BYTES;
+    if (this.awaitsAdmission || (this.#upload !== null && isArriving && isAwaited))
       this.#send(FRAME.credit, false, 0, new Uint8Array(0));
+  }
+
+  #giveCredit(bytes: number): void {
+    if (!this.#hasArrivedAll) this.#send(FRAME.credit, false, bytes, new Uint8Array(0));
   }
 
   /** The bytes of the upload. The client gets new credit as they are read. Iterate once. */
   async *upload(): AsyncGenerator<Uint8Array, void, undefined> {
     for (;;) {
       if (this.signal.aborted) throw cancelled();
+      if (this.#uploadFailure !== null) throw this.#uploadFailure;
+      this.#upload?.rate.wait();
       const bytes = this.#arrived.shift();
       if (bytes !== undefined) {
+        this.#upload?.rate.moved(bytes.length);
         if (bytes.length > 0) yield bytes;
         this.#arrivedBytes -= bytes.length;
-        if (!this.#hasArrivedAll) this.#send(FRAME.credit, false, bytes.length, new Uint8Array(0));
-      } else if (this.#hasArrivedAll) return;
+        this.#giveCredit(bytes.length);
+      } else if (this.#hasArrivedAll) return this.#upload?.rate.moved(0);
       else
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
@@ -185,9 +222,21 @@ export class EdgeCall {
   }
 
   /** Resolves when the socket buffers at most so much. @throws RockpoolError CANCELLED */
-  async whenRoom(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
+  whenRoom(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
+    return this.#whileBuffered(bytesMax, () => true);
+  }
+
+  /** Resolves when the socket no longer holds what was sent so far. @throws as `whenRoom` */
+  whenSent(): Promise<void> {
     const { wire } = this.#deps;
-    while (wire.bufferedBytes() > bytesMax && !this.signal.aborted) await wire.drained();
+    const count = wire.queuedCount();
+    return this.#whileBuffered(FLUSHED_BYTES, () => wire.sentCount() < count);
+  }
+
+  async #whileBuffered(bytesMax: number, isAwaited: () => boolean): Promise<void> {
+    const { wire } = this.#deps;
+    while (wire.bufferedBytes() > bytesMax && isAwaited())
+      await abortable(wire.drained(), this.signal);
     if (this.signal.aborted) throw cancelled();
   }
 

@@ -54,6 +54,7 @@ export function bodyOf(bytes: Uint8Array, startBytes: number, endBytes: number):
 export class MemoryFiles implements EdgeFiles {
   readonly files = new Map<string, Uint8Array>();
   readonly headers = new Map<string, Readonly<Record<string, string>> | null>();
+  readonly storeLinks = { isLink: async () => false, holdsLink: async () => false };
   readonly operations: string[] = [];
   /** The operation of each write. */
   readonly writes: (string | null)[] = [];
@@ -139,7 +140,7 @@ export class TestClient {
   readonly session: EdgeSession;
   readonly counters = edgeCounters();
   readonly watches = new Watches();
-  readonly memory = new MemoryBudget(1 << 29);
+  readonly memory: MemoryBudget;
   closed: { readonly code: number; readonly reason: string } | null = null;
   serves = true;
   nowMs = 0;
@@ -152,10 +153,17 @@ export class TestClient {
   readonly #waiting: (() => void)[] = [];
   readonly #drains: (() => void)[] = [];
 
-  constructor(files: EdgeFiles, limits: Partial<EdgeLimits> = {}, token: string | null = null) {
+  constructor(
+    files: EdgeFiles,
+    limits: Partial<EdgeLimits> = {},
+    token: string | null = null,
+    memory = new MemoryBudget(1 << 29),
+  ) {
+    this.memory = memory;
     const wire: EdgeWire = {
       peer: "test:1",
       bufferedBytes: () => this.bufferedBytes,
+      queuedCount: () => this.frames.length,
       sentCount: () => this.sentCount,
       send: (bytes, payload = new Uint8Array(0)) => {
         const frame = decodeFrame(Buffer.concat([bytes, payload]), crc32c);

@@ -4,7 +4,7 @@
  * @module
  */
 import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
-import { plainText, type WebReply, type WebRequest } from "../web/server.ts";
+import { NO_CONTENT_POLICY, plainText, type WebReply, type WebRequest } from "../web/server.ts";
 import { FILES_PATH } from "./frame.ts";
 import {
   type Answer,
@@ -20,6 +20,10 @@ import type { OpenRead } from "./open_read.ts";
 import type { EdgeCounters } from "./ports.ts";
 import type { CallTarget } from "./single_calls.ts";
 import { bearerOf } from "./tokens.ts";
+
+const PLAYED_TYPE = /^(audio|video)\/[\w.-]+(;[^,]*)?$/i;
+/** A browser's player loads its URL again, which a sandbox would make a foreign one. */
+const PLAYER_POLICY = "default-src 'none'; media-src 'self'; frame-ancestors 'none'";
 
 type Deps = {
   readonly target: () => CallTarget;
@@ -61,7 +65,8 @@ export async function fileReply(request: WebRequest, deps: Deps): Promise<WebRep
   }
   if (verb === "POST")
     return { ...plainText(405, "Files are read with GET"), headers: { allow: "GET, HEAD" } };
-  const caller = { token: query.get("token") ?? bearerOf(headers), isForwarded: false, signal };
+  const token = query.get("token") ?? bearerOf(headers);
+  const caller = { token, isForwarded: false, signal, disconnect: () => request.disconnect?.() };
   const path = request.path.slice(FILES_PATH.length);
   const select = selectionOf(verb, (name) => headers[name]);
   const { calls } = deps.target();
@@ -77,6 +82,8 @@ export async function fileReply(request: WebRequest, deps: Deps): Promise<WebRep
   const described: Record<string, string> = headersOf(first.head);
   // Shared caches know nothing of permissions, nor of a link's expiry.
   described["cache-control"] = first.head.lacksHeaders ? "no-store" : "private, no-cache";
+  const isPlayed = PLAYED_TYPE.test(described["content-type"] ?? "");
+  described["content-security-policy"] = isPlayed ? PLAYER_POLICY : NO_CONTENT_POLICY;
   const answer = answerOf(select, status, described);
   return {
     status: answer.code,

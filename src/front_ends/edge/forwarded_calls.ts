@@ -9,10 +9,11 @@ import { isRockpoolError } from "../../base/common/errors.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { ClusterReader } from "./cluster_reader.ts";
 import type { LeaderLink, LeaderReply } from "./leader_link.ts";
-import { type MemoryBudget, paced } from "./memory_budget.ts";
+import type { MemoryBudget } from "./memory_budget.ts";
 import { headOnly, type OpenRead, startDownload } from "./open_read.ts";
+import { paced } from "./pacing.ts";
 import type { EdgeChunks } from "./ports.ts";
-import type { Caller, SingleCalls } from "./single_calls.ts";
+import { type Caller, downloaderOf, type SingleCalls } from "./single_calls.ts";
 import { versionOf } from "./status.ts";
 import type { EdgeStatus, ReadHead, ReadRequest } from "./words.ts";
 
@@ -42,12 +43,13 @@ export class ForwardedCalls implements SingleCalls {
     const { leader, memory } = this.#deps;
     const reply = await leader.ask<ReadHead>(caller, { ...request, dataUpTo: RELAYED_BYTES_MAX });
     const head = reply.result;
-    const hasData = head.places === undefined && head.length <= (request.dataUpTo ?? Infinity);
+    const isWanted = head.length > 0 && head.length <= (request.dataUpTo ?? Infinity);
+    const hasData = head.places === undefined && isWanted;
     const isRelayed = hasData && head.length <= RELAYED_BYTES_MAX;
     if (!isRelayed) reply.close();
     if (!hasData) return headOnly(head);
     const chunks = isRelayed ? relayed(reply) : this.#fromWorkers(caller, head);
-    return startDownload(head, chunks, memory).catch((error: unknown) => {
+    return startDownload(head, chunks, downloaderOf(caller, memory)).catch((error: unknown) => {
       reply.close();
       throw error;
     });

@@ -99,6 +99,7 @@ class SocketWire implements EdgeWire {
   readonly #timers: Timers;
   readonly #waiting: (() => void)[] = [];
   readonly #roundTrips = new RoundTrips(() => this.#ping());
+  #queuedCount = 0;
   #sentCount = 0;
 
   constructor(socket: WebSocket, stream: Duplex, peer: string, timers: Timers) {
@@ -116,6 +117,7 @@ class SocketWire implements EdgeWire {
 
   send(bytes: Uint8Array, payload?: Uint8Array): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
+    this.#queuedCount++;
     if (payload === undefined) {
       this.#socket.send(bytes, { binary: true }, () => this.#noteSent());
       return;
@@ -131,6 +133,10 @@ class SocketWire implements EdgeWire {
       this.#noteSent();
     });
     stream.uncork();
+  }
+
+  queuedCount(): number {
+    return this.#queuedCount;
   }
 
   sentCount(): number {

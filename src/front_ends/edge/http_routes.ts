@@ -53,7 +53,7 @@ async function callReply(web: WebRequest, body: Buffer, deps: RouteDeps): Promis
   const { crc } = deps;
   const call = parseSingleCall(body, crc);
   const { request, token = bearerOf(web.headers), isForwarded = false } = call;
-  const caller = { token, isForwarded, signal: web.signal };
+  const caller = { token, isForwarded, signal: web.signal, disconnect: () => web.disconnect?.() };
   const { calls, routing } = deps.target();
   if (request.op === "status") {
     const result = await calls.status(caller, request.path);

@@ -3,8 +3,10 @@
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
+import type { ClientRate } from "./client_rate.ts";
 import { planOf, type Span } from "./http_rules.ts";
-import { downloadBytes, type MemoryBudget, paced } from "./memory_budget.ts";
+import type { MemoryBudget, TransferRequest } from "./memory_budget.ts";
+import { downloadBytes, paced } from "./pacing.ts";
 import type { EdgeChunk, EdgeChunks, EdgeFile, EdgeFiles } from "./ports.ts";
 import type { EdgeStatus, ReadHead, ReadRequest } from "./words.ts";
 
@@ -19,13 +21,16 @@ export type OpenRead = {
   close(): Promise<void>;
 };
 
-export type ReadDeps = {
-  readonly files: EdgeFiles;
+/** The client of a download, as the memory budget sees it. */
+export type Downloader = Omit<TransferRequest, "kind" | "bytes"> & {
   readonly memory: MemoryBudget;
+};
+
+export type ReadDeps = Downloader & {
+  readonly files: EdgeFiles;
   readonly user: string;
   /** The end of the token, which no URL of a worker outlasts. */
   readonly expiresMs: number | undefined;
-  readonly signal: AbortSignal;
   readonly flushed?: () => Promise<void>;
 };
 
@@ -70,20 +75,38 @@ async function* resumed<T>(taken: T[], rest: AsyncIterable<T>) {
   yield* rest;
 }
 
+/** The time between a chunk and the request for the next one is the client's. */
+export async function* metered(chunks: AsyncIterable<EdgeChunk>, rate: ClientRate): EdgeChunks {
+  for await (const chunk of chunks) {
+    const { length } = chunk.bytes;
+    rate.wait();
+    yield chunk;
+    rate.moved(length);
+  }
+}
+
+/** @throws Overloaded */
+export async function admitDownload({ memory, ...client }: Downloader, bytes: number) {
+  const transfer = memory.forTransfer({ ...client, kind: "download", bytes });
+  await transfer.admitted;
+  return transfer;
+}
+
 export const headOnly = (head: ReadHead): OpenRead => ({ head, chunks: [], close: async () => {} });
 
 /** Admits a read, and takes its first chunk: HTTP can report a failure only before its body. */
 export async function startDownload(
   head: ReadHead,
   chunks: EdgeChunks,
-  memory: MemoryBudget,
+  client: Downloader,
 ): Promise<OpenRead> {
-  const release = memory.forTransfer(downloadBytes(head.length));
+  const { rate, release } = await admitDownload(client, downloadBytes(head.length));
   const rest = exactChunks(head, chunks);
   const close = async () => void (await rest.return().finally(release));
   try {
     const first = await rest.next();
-    return { head, chunks: resumed(first.done ? [] : [first.value], rest), close };
+    rate.wait(); // a client may not even take the head
+    return { head, chunks: metered(resumed(first.done ? [] : [first.value], rest), rate), close };
   } catch (error) {
     await close();
     throw error;
@@ -98,9 +121,9 @@ async function openSpan(request: ReadRequest, file: EdgeFile, deps: ReadDeps): P
     const places = await file.placesOf(offset, Math.min(length, PLACED_BYTES_MAX), deps.expiresMs);
     if (places.length > 0) return headOnly({ ...head, places });
   }
-  if (length > dataUpTo) return headOnly(head);
+  if (length > dataUpTo || length === 0) return headOnly(head);
   const read = (at: number, count: number) => file.chunks(at, count, deps.signal);
-  return startDownload(head, paced({ ...deps, read }, offset, length), deps.memory);
+  return startDownload(head, paced({ ...deps, read }, offset, length), deps);
 }
 
 export async function openRead(request: ReadRequest, deps: ReadDeps): Promise<OpenRead> {

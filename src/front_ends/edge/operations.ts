@@ -9,25 +9,33 @@ import { parsePath } from "../../base/common/path.ts";
 import { copyBytes } from "../../base/kernels/copy_bytes.ts";
 import { forEachLimited, Mutex } from "../../base/world/concurrency.ts";
 import { onAbort } from "../../base/world/waiting.ts";
-import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
+import type { ClientRate } from "./client_rate.ts";
+import { badRequest, type EdgeCall, FLUSHED_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
 import type { MemoryBudget } from "./memory_budget.ts";
-import { endedEarly, openRead, requireSame } from "./open_read.ts";
+import { admitDownload, type Downloader, endedEarly, openRead, requireSame } from "./open_read.ts";
 import type { EdgeFile, EdgeFiles, EdgeLimits, EdgePage } from "./ports.ts";
 import type { StallWatch } from "./stall_watch.ts";
 import { STRETCH_BYTES } from "./stretches.ts";
 import type { Watches } from "./watches.ts";
-import type { EdgeEvent, EdgeListing, EdgeRequest, Range, ReadRequest } from "./words.ts";
+import type {
+  EdgeEvent,
+  EdgeListing,
+  EdgeRequest,
+  EdgeStatus,
+  Range,
+  ReadRequest,
+} from "./words.ts";
 
 /** Largest range of a readMany request. */
 export const SMALL_RANGE_BYTES_MAX = 64 * 1024;
 /** Index, status and length before each result of readMany. */
 const ITEM_HEADER_BYTES = 12;
 const RANGES_AT_ONCE = 8;
-/** Not 0, since nobody reports when a ping or pong has left. */
-const FLUSHED_BYTES = 16 * 1024;
-/** The window of an upload, and what its writer holds for a worker. */
-const UPLOAD_BYTES = 4 * UPLOAD_WINDOW_BYTES;
+/** In MiB: the window 1, the stream's buffers 2, a chunk 1, and 4 kept for another worker. */
+const UPLOAD_BYTES_MAX = 8 * 1024 * 1024;
+/** An upload's streams, and the connections of its user's client. */
+const UPLOAD_BYTES_MIN = 512 * 1024;
 /**
  * Stands between the last name and the directory's id in the `next` of a listing. No name contains
  * it, and it sorts first: an older master, which takes all for a name, goes on at the same entry.
@@ -41,12 +49,15 @@ export type OperationDeps = {
   readonly limits: EdgeLimits;
   readonly memory: MemoryBudget;
   readonly stalls: Pick<StallWatch, "whenCurrent">;
+  readonly tenant: string;
   readonly user: string;
   readonly canWrite: boolean;
+  /** The token's own limit. */
+  readonly writeBytesMax: number | undefined;
   /** The end of the token, which no URL of a worker outlasts. */
   readonly expiresMs: number | undefined;
-  /** Called when a read holds a whole stretch of the memory budget. */
-  readonly onDownload: () => void;
+  /** Called when the request holds so much of the memory budget that it needs no other limit. */
+  readonly onTransfer: () => void;
 };
 
 /**
@@ -69,8 +80,8 @@ export async function serveRequest(
     case "readMany": {
       const bytes = request.ranges.reduce((sum, { length }) => sum + length, 0);
       const heldBytes = Math.min(bytes, call.frameBytes + RANGES_AT_ONCE * SMALL_RANGE_BYTES_MAX);
-      const release = deps.memory.forTransfer(heldBytes);
-      return readMany(request.ranges, call, deps).finally(release);
+      const { rate, release } = await admitDownload(downloaderOf(call, deps), heldBytes);
+      return readMany(request.ranges, call, deps, rate).finally(release);
     }
     case "locate":
       return call.reply((await files.open(user, request.path, request.id)).places(deps.expiresMs));
@@ -78,8 +89,9 @@ export async function serveRequest(
       return watch(request, call, deps);
     case "write": {
       requireWriter(deps);
-      const release = deps.memory.forTransfer(Math.min(request.length ?? Infinity, UPLOAD_BYTES));
-      return write(request, call, deps).finally(release);
+      requireAllowedLength(request.path, request.length ?? 0, deps);
+      const { release } = await admitUpload(request.length, call, deps);
+      return call.reply(await write(request, call, deps).finally(release));
     }
     case "delete": {
       requireWriter(deps);
@@ -98,6 +110,24 @@ export async function serveRequest(
     default:
       return unreachable(request);
   }
+}
+
+function downloaderOf(call: EdgeCall, { memory, tenant }: OperationDeps): Downloader {
+  return { memory, tenant, signal: call.signal, onEvict: (reason) => call.cutOff(reason) };
+}
+
+/** @throws Overloaded */
+async function admitUpload(lengthBytes: number | undefined, call: EdgeCall, deps: OperationDeps) {
+  const { memory, tenant } = deps;
+  // A short file is held as it came, and as a chunk.
+  const bytes = Math.min(UPLOAD_BYTES_MIN + 2 * (lengthBytes ?? Infinity), UPLOAD_BYTES_MAX);
+  const transfer = memory.forTransfer({
+    ...{ kind: "upload", tenant, bytes, signal: call.signal },
+    onEvict: (reason) => call.failUpload(reason),
+  });
+  deps.onTransfer();
+  await call.acceptUpload(transfer);
+  return transfer;
 }
 
 /** @throws RockpoolError CANCELLED when the client has given the request up */
@@ -145,16 +175,18 @@ async function read(request: ReadRequest, call: EdgeCall, deps: OperationDeps): 
   const flushed = () => call.whenRoom(FLUSHED_BYTES);
   const { head, chunks, close } = await openRead(request, {
     ...deps,
-    signal: call.signal,
+    ...downloaderOf(call, deps),
     flushed,
   });
   try {
-    if (head.places === undefined && head.length >= STRETCH_BYTES) deps.onDownload();
+    if (head.places === undefined && head.length >= STRETCH_BYTES) deps.onTransfer();
     await call.reply(head, false);
     let at = head.offset;
     for await (const chunk of chunks) {
       await call.chunk(chunk, at);
       at += chunk.bytes.length;
+      // The last bytes count as memory of this read, too.
+      if (at === head.offset + head.length) await call.whenSent();
     }
     call.end();
   } finally {
@@ -169,6 +201,7 @@ async function readMany(
   ranges: readonly Range[],
   call: EdgeCall,
   deps: OperationDeps,
+  rate: ClientRate,
 ): Promise<void> {
   for (const { length } of ranges)
     if (length > SMALL_RANGE_BYTES_MAX)
@@ -186,7 +219,11 @@ async function readMany(
     const items = ready;
     ready = [];
     readyBytes = 0;
-    if (items.length > 0) await call.data(packed(items), false);
+    if (items.length === 0) return;
+    const payload = packed(items);
+    rate.wait();
+    await call.data(payload, false);
+    rate.moved(payload.length);
   };
   // Frames are sent one at a time, because only one caller may wait for credit.
   const sending = new Mutex();
@@ -199,6 +236,8 @@ async function readMany(
     readyBytes += itemBytes;
   });
   await sending.run(flush);
+  rate.wait();
+  await call.whenSent();
   call.end();
 }
 
@@ -254,17 +293,15 @@ async function write(
   request: Extract<EdgeRequest, { op: "write" }>,
   call: EdgeCall,
   deps: OperationDeps,
-): Promise<void> {
+): Promise<EdgeStatus> {
   const { path, length, ifMatch, headers, operation = null } = request;
-  const { writeBytesMax } = deps.limits;
   const isOverwrite = request.overwrite === true || ifMatch !== undefined;
-  requireAllowedLength(path, length ?? 0, writeBytesMax);
   async function* chunks() {
     let received = 0;
     for await (const bytes of call.upload()) {
       received += bytes.length;
       if (received > (length ?? Infinity)) break;
-      requireAllowedLength(path, received, writeBytesMax);
+      requireAllowedLength(path, received, deps);
       yield bytes;
     }
     if (received !== (length ?? received))
@@ -276,10 +313,17 @@ async function write(
     if (isOverwrite) await requireAwaited(call, deps);
   }
   const options = { isOverwrite, operation, ifMatch, headers, signal: call.signal };
-  await call.reply(await deps.files.create(deps.user, path, { chunks: chunks() }, options));
+  return deps.files.create(deps.user, path, { chunks: chunks() }, options);
 }
 
-function requireAllowedLength(path: string, lengthBytes: number, bytesMax: number): void {
+function requireAllowedLength(path: string, lengthBytes: number, deps: OperationDeps): void {
+  const { writeBytesMax: bytesMax } = deps.limits;
+  if (lengthBytes > (deps.writeBytesMax ?? Infinity))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `${path} is to have ${lengthBytes} bytes, more than the ${deps.writeBytesMax} that the token allows`,
+      "Upload a shorter file, or use another token",
+    );
   if (lengthBytes <= bytesMax) return;
   throw new RockpoolError(
     "INVALID_ARGUMENT",
@@ -329,10 +373,3 @@ function knownPart(event: EdgeEvent, mayKnow: (path: string) => boolean): EdgeEv
   if (mayKnow(path)) return mayKnow(to) ? event : { kind: "deleted", path };
   return mayKnow(to) ? { kind: "created", path: to } : null;
 }
-
-export function expectsUpload(request: EdgeRequest): boolean {
-  return request.op === "write";
-}
-
-/** Bytes that a client may upload before it gets more credit. */
-export const FIRST_UPLOAD_BYTES = UPLOAD_WINDOW_BYTES;

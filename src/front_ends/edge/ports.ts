@@ -2,6 +2,7 @@
  * The gateway's ports to its master, so that tests can use fakes.
  * @module
  */
+import type { Path } from "../../base/common/path.ts";
 import type { EdgeEvent, EdgePlaces, EdgeStatus, Place } from "./words.ts";
 
 /** A part of a listing. */
@@ -48,6 +49,8 @@ export type EdgeWriteOptions = {
   /** The ETag of the file that is replaced; with another, the write fails with ABORTED. */
   readonly ifMatch?: string | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Its token has a scope, so the file must not become a link. */
+  readonly isConfined?: boolean;
   readonly signal: AbortSignal;
 };
 
@@ -55,6 +58,12 @@ export type EdgeWriteOptions = {
  * Files and their metadata, with the permissions of a user. Every call may throw a RockpoolError.
  */
 export interface EdgeFiles {
+  /** The native links of directory stores, which all other calls follow. */
+  readonly storeLinks: {
+    isLink(path: Path): Promise<boolean>;
+    /** At any depth below the path. */
+    holdsLink(path: Path): Promise<boolean>;
+  };
   status(user: string, path: string): Promise<EdgeStatus>;
   list(user: string, path: string, after: string, limit: number): Promise<EdgePage>;
   /**
@@ -75,7 +84,7 @@ export interface EdgeFiles {
    * the directories above
    */
   watchable(user: string, path: string): Promise<(path: string) => boolean>;
-  /** Creates a file. If the body fails, no file remains. */
+  /** Creates a file, which gets its name only when it is complete. */
   create(
     user: string,
     path: string,
@@ -128,6 +137,8 @@ export interface EdgeWire {
   readonly peer: string;
   /** Bytes that the client has not read yet. */
   bufferedBytes(): number;
+  /** Messages that were given to `send`. */
+  queuedCount(): number;
   /** Messages that have left the buffer. */
   sentCount(): number;
   /**

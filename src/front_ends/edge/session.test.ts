@@ -243,7 +243,7 @@ test("writes need a token that may write, and arrive whole, with credit", async 
 
   const writer = connected(files, "writer");
   writer.request(1, { op: "write", path: "/new", length: BIG.length }, 0);
-  let credit = 1 << 20;
+  let credit = Number(documentOf(writer.frames[0])["windowBytes"]);
   let at = 0;
   let taken = 0;
   while (at < BIG.length) {

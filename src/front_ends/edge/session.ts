@@ -16,13 +16,14 @@ import {
   PAYLOAD_BYTES_MAX,
   PROTOCOL_VERSION,
 } from "./frame.ts";
-import type { MemoryBudget } from "./memory_budget.ts";
-import { expectsUpload, FIRST_UPLOAD_BYTES, serveRequest } from "./operations.ts";
+import { FIRST_UPLOAD_BYTES, type MemoryBudget, type Release } from "./memory_budget.ts";
+import { serveRequest } from "./operations.ts";
 import { parseHello, parseRequest, requireVersion } from "./parse_request.ts";
 import type { EdgeFiles, EdgeGatewayEvent, EdgeLeadership, EdgeLimits } from "./ports.ts";
 import { confined, type Scope } from "./scope.ts";
 import { failureOf, publicError } from "./single_calls.ts";
 import { StallWatch } from "./stall_watch.ts";
+import { tenantOf } from "./tokens.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeRequest, Moved, Welcome } from "./words.ts";
 
@@ -46,6 +47,7 @@ export type Identity = {
   readonly user: string;
   readonly canWrite: boolean;
   readonly scope?: Scope | undefined;
+  readonly writeBytesMax?: number | undefined;
   /** The time of day at which it expires. */
   readonly expiresMs?: number | undefined;
   /** Time until the token expires; null: valid while it is in the file. */
@@ -70,6 +72,9 @@ export type SessionDeps = Omit<CallDeps, "wire"> & {
 type Open = {
   readonly identity: Identity;
   readonly token: string | null;
+  readonly tenant: string;
+  /** Ends its place among the tenant's sessions. */
+  readonly release: Release;
   readonly frameBytes: number | null;
   /** Time at which the token expires. */
   readonly expiresAtMs: number;
@@ -174,7 +179,9 @@ export class EdgeSession {
     for (const [id, call] of this.#calls) {
       if (call.endIfForgotten(nowMs, this.#deps.limits.creditWaitMs)) this.#calls.delete(id);
       // On a slow link, the client's PING waits behind its upload.
-      else if (this.#isArriving) call.showProgress();
+      else call.showProgress(this.#isArriving);
+      // A client that hears from the master sends no PING.
+      if (call.awaitsAdmission) this.#heardMs = nowMs;
     }
     this.#isArriving = false;
   }
@@ -199,13 +206,14 @@ export class EdgeSession {
     this.#isOver = true;
     for (const call of this.#calls.values()) call.abort();
     if (this.#open === null) return;
-    const { identity } = this.#open;
+    const { identity, release } = this.#open;
+    release();
     const { peer } = this.#wire;
     this.#deps.onEvent({ kind: "edgeDisconnected", peer, user: identity.user, code, reason });
   }
 
   #hello(frame: Frame): void {
-    const { leadership, admit, limits, onEvent } = this.#deps;
+    const { leadership, admit, limits, memory, onEvent } = this.#deps;
     const { peer } = this.#wire;
     if (frame.type !== FRAME.hello) {
       this.end(CLOSE.protocol, "the first frame is no HELLO");
@@ -221,9 +229,9 @@ export class EdgeSession {
         this.moved();
         return;
       }
+      const tenant = tenantOf(token);
       this.#open = {
-        identity,
-        token,
+        ...{ identity, token, tenant, release: memory.forSession(tenant) },
         frameBytes: hello.frameBytes === undefined ? null : frameBytes,
         expiresAtMs: this.#deps.nowMs() + (identity.lastsMs ?? Infinity),
       };
@@ -235,7 +243,7 @@ export class EdgeSession {
         term: leadership.term(),
         frameBytes,
         windowBytes: FIRST_UPLOAD_BYTES,
-        writeBytesMax: limits.writeBytesMax,
+        writeBytesMax: Math.min(limits.writeBytesMax, identity.writeBytesMax ?? Infinity),
         capabilities: CAPABILITIES,
         masters: leadership.masters(),
       };
@@ -278,7 +286,7 @@ export class EdgeSession {
 
   #request({ id, argument, payload }: Frame, open: Open): void {
     const { counters, limits } = this.#deps;
-    if (id === 0 || this.#calls.has(id)) {
+    if (id === 0 || this.#calls.get(id)?.signal.aborted === false) {
       this.end(CLOSE.protocol, `request ${id} is under way`);
       return;
     }
@@ -301,7 +309,6 @@ export class EdgeSession {
           "INVALID_ARGUMENT",
           `A read needs credit of at least ${WINDOW_BYTES_MIN} bytes, and got ${argument}`,
         );
-      if (expectsUpload(request)) call.expectUpload();
       this.#calls.set(id, call);
       void this.#serve(request, call, open);
     } catch (error) {
@@ -314,7 +321,7 @@ export class EdgeSession {
     const isWatch = request.op === "watch";
     this.#runningCount++;
     if (isWatch) this.#watchCount++;
-    // Downloads are limited by memory instead, so that slow ones keep no other request out.
+    // Transfers are limited by memory instead, so that slow ones keep no other request out.
     let isCounted = true;
     const uncount = () => {
       if (isCounted) this.#runningCount--;
@@ -325,10 +332,11 @@ export class EdgeSession {
         throw tooMany(`more than ${limits.watchesMax} watches`);
       if (!isWatch && this.#runningCount - this.#watchCount > limits.requestsMax)
         throw tooMany(`more than ${limits.requestsMax} requests at once`);
-      const { user, canWrite, scope, expiresMs } = open.identity;
+      const { user, canWrite, scope, expiresMs, writeBytesMax } = open.identity;
       await serveRequest(request, call, {
-        ...{ watches, limits, memory, user, canWrite, expiresMs },
-        onDownload: uncount,
+        ...{ watches, limits, memory, user, canWrite, expiresMs, writeBytesMax },
+        tenant: open.tenant,
+        onTransfer: uncount,
         files: confined(files, scope),
         stalls: this.#stalls,
       });

@@ -4,10 +4,10 @@
  */
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { type MemoryBudget, Overloaded } from "./memory_budget.ts";
-import { type OpenRead, openRead } from "./open_read.ts";
+import { type Downloader, type OpenRead, openRead } from "./open_read.ts";
 import type { EdgeFiles } from "./ports.ts";
 import { confined } from "./scope.ts";
-import type { Bearer } from "./tokens.ts";
+import { type Bearer, tenantOf } from "./tokens.ts";
 import type { EdgeFailure, EdgeStatus, ReadRequest, Routing } from "./words.ts";
 
 export type Caller = {
@@ -15,7 +15,15 @@ export type Caller = {
   /** Another process has passed the call on, so this one must not. */
   readonly isForwarded: boolean;
   readonly signal: AbortSignal;
+  /** Closes its connection, to end a download. */
+  readonly disconnect: () => void;
 };
+
+/** @param caller whose token has been accepted */
+export function downloaderOf(caller: Caller, memory: MemoryBudget): Downloader {
+  const { token, signal, disconnect: onEvict } = caller;
+  return { memory, tenant: tenantOf(token), signal, onEvict };
+}
 
 /** Every call may throw a RockpoolError. */
 export interface SingleCalls {
@@ -36,9 +44,10 @@ export function leaderCalls(
       const { user, scope } = identify(token);
       return confined(all, scope).status(user, path);
     },
-    async read({ token, signal }, request) {
-      const { user, scope, expiresMs } = identify(token);
-      return openRead(request, { files: confined(all, scope), memory, user, expiresMs, signal });
+    async read(caller, request) {
+      const { user, scope, expiresMs } = identify(caller.token);
+      const files = confined(all, scope);
+      return openRead(request, { ...downloaderOf(caller, memory), files, user, expiresMs });
     },
   };
 }
