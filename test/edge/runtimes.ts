@@ -21,7 +21,7 @@ import { cachedFolder } from "../tool_cache.ts";
 import type { Job, Outcome } from "./job.ts";
 import { librariesFolder } from "./libraries.ts";
 
-const CHROMIUM = process.env["CHROMIUM_PATH"] ?? "/usr/bin/chromium";
+export const CHROMIUM = process.env["CHROMIUM_PATH"] ?? "/usr/bin/chromium";
 const VERSIONS = {
   node: "24.21.0",
   deno: "2.9.6",

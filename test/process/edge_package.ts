@@ -26,6 +26,7 @@ export type EdgePackage = {
   watch(client: EdgeClient, path: string, options?: object): AsyncGenerator<EdgeEvent>;
   signToken(options: object): Promise<string>;
   signUrl(base: string, path: string, options: object): Promise<string>;
+  readDirect(client: EdgeClient, path: string): AsyncIterable<Uint8Array>;
   openFile(client: EdgeClient, path: string, options?: object): Promise<object>;
   zarrStore(client: EdgeClient, root: string): object;
 };
