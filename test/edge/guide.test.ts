@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
+import { build } from "esbuild";
 import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import { isRunnable } from "../interop/java_client.ts";
 import { canRunMinio, type Minio, serve, startMinio } from "../services/minio_server.ts";
@@ -20,21 +21,34 @@ import { missingRuntime, startWorker } from "./runtimes.ts";
 
 const NGINX = ["nginx", "/usr/sbin/nginx"].find((program) => isRunnable(program, "-v"));
 const GUIDE = readFileSync("docs/guide/edge.md", "utf8");
-const COMMANDS = (/```console\n(.*?)```/s.exec(GUIDE)?.[1] ?? "").match(/(?<=^\$ ).*/gm) ?? [];
+const [SITE_COMMANDS = [], UPLOAD_COMMANDS = []] = (GUIDE.match(/```console.*?```/gs) ?? []).map(
+  (block): string[] => block.match(/(?<=^\$ ).*/gm) ?? [],
+);
 
 /** Writes, and reads a link, through the proxy. Node trusts further CAs only from its start. */
 const VISITOR = `
 import { readFileSync } from "node:fs";
-import { userInfo } from "node:os";
-const [, client, masters] = process.argv;
-const { connect, signToken, signUrl, writeFile } = await import(client);
-const signed = { secret: readFileSync("edge.secret"), user: userInfo().username, ttlMs: 600000 };
-const token = await signToken({ ...signed, folder: "/data/inbox", write: true });
+const [, client, masters, token] = process.argv;
+const { connect, signUrl, writeFile } = await import(client);
+const signed = { secret: readFileSync("edge.secret"), user: "app", ttlMs: 600000 };
 const rockpool = connect({ masters, token, follow: false, budgetMs: 60000 });
 await writeFile(rockpool, "/data/inbox/note", "uploaded");
 rockpool.close();
 console.log(await (await fetch(await signUrl(masters, "/data/inbox/note", signed))).text());
 `;
+
+test("a Worker can import the ready one from Rockpool's own package", async (t) => {
+  const project = mkdtempSync(join(tmpdir(), "rockpool-edge-project-"));
+  t.after(() => rmSync(project, { recursive: true }));
+  for (const path of ["package.json", "workers-runtime/package.json", "workers-runtime/dist"])
+    cpSync(path, join(project, "node_modules/rockpool", path), { recursive: true });
+  const { outputFiles } = await build({
+    ...{ bundle: true, write: false, format: "esm", platform: "browser", external: ["*.wasm"] },
+    conditions: ["workerd", "worker"],
+    stdin: { contents: 'export { default } from "rockpool/edge/worker";', resolveDir: project },
+  });
+  assert.match(outputFiles[0]?.text ?? "", /ROCKPOOL_MASTERS/);
+});
 
 describe("the guide", { skip: missingRuntime("miniflare") || !canRunMinio() }, () => {
   const home = mkdtempSync(join(tmpdir(), "rockpool-edge-guide-"));
@@ -69,8 +83,10 @@ describe("the guide", { skip: missingRuntime("miniflare") || !canRunMinio() }, (
       `#!/bin/bash\n[ -e data ] || set -- "$@" ${shape}\nexec ${resolve("bin/rockpool")} "$@"\n`,
       { mode: 0o755 },
     );
-    assert.match(COMMANDS.at(-1) ?? "", /npx wrangler dev$/);
-    const said = await shell([...COMMANDS.slice(0, -1), "echo $NODE_EXTRA_CA_CERTS"].join("\n"));
+    assert.match(SITE_COMMANDS.at(-1) ?? "", /npx wrangler dev$/);
+    const said = await shell(
+      [...SITE_COMMANDS.slice(0, -1), "echo $NODE_EXTRA_CA_CERTS"].join("\n"),
+    );
     process.env["NODE_EXTRA_CA_CERTS"] = said.split("\n").at(-1);
   });
   after(async () => {
@@ -127,7 +143,8 @@ describe("the guide", { skip: missingRuntime("miniflare") || !canRunMinio() }, (
     await shell("bin/rockpool local stop master 1");
     const page = await site(t, { ROCKPOOL_MASTERS: url, ROCKPOOL_FOLLOW: "false" });
     assert.equal(await page("/old.html"), "old");
-    const visit = [VISITOR, resolve("workers-runtime/dist/index.js"), url];
+    const token = (await shell(UPLOAD_COMMANDS.join("\n"))).split("\n").at(-1) ?? "";
+    const visit = [VISITOR, resolve("workers-runtime/dist/index.js"), url, token];
     assert.equal(await shell('node --input-type=module -e "$@"', ...visit), "uploaded");
     const ca = readFileSync(join(security, "ca.pem"));
     for (const path of ["/", "/healthz", "/metrics/json/../../edge", "/edge/../healthz"]) {

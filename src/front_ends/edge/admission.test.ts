@@ -6,10 +6,10 @@ import { documentOf, MemoryFiles, TestClient } from "./edge_fixture.ts";
 import { CLOSE, FRAME } from "./frame.ts";
 import { FIRST_UPLOAD_BYTES, MemoryBudget } from "./memory_budget.ts";
 
-/** A session whose budget has memory for one long upload, or for 50 downloads. */
-function setUp() {
+/** The default budget has memory for one long upload, or for 50 downloads. */
+function setUp(bytesMax = 16 << 20) {
   const time = new FakeTime();
-  const memory = new MemoryBudget(16 << 20, { world: { clock: time.clock, timers: time } });
+  const memory = new MemoryBudget(bytesMax, { world: { clock: time.clock, timers: time } });
   const files = new MemoryFiles();
   files.files.set("/big", Buffer.alloc(1 << 20));
   const client = new TestClient(files, {}, null, memory);
@@ -50,7 +50,7 @@ test("a waiting upload holds no more than its first window", async () => {
 });
 
 test("a burst on one connection is limited by memory alone", async () => {
-  const { files, client, upload, finish } = setUp();
+  const { files, client, upload, finish } = setUp(64 << 20);
   const ids = Array.from({ length: 100 }, (_, at) => at + 1);
   ids.forEach(upload);
   ids.forEach(finish);
