@@ -23,7 +23,7 @@ import type { Identity } from "../host/identities.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft, SavedLease } from "../recovery/rows.ts";
-import { readDraft, savedLeases } from "../recovery/saved_draft.ts";
+import { readDraft, writeDraft } from "../recovery/saved_draft.ts";
 import { changedMsOf, withDeferred } from "./deferred_attributes.ts";
 import { type Bytes, Extents, NO_BYTES } from "./extents.ts";
 import { LeasedBytes } from "./leased_bytes.ts";
@@ -68,7 +68,8 @@ export class Draft {
   modified = instantOf(Date.now());
   overwriteCount = 0;
   #state: DraftState;
-  readonly #extents: Extents;
+  readonly author: Identity;
+  readonly extents: Extents;
   /** Without the creation. Each is released with its last extent. */
   readonly #leases = new Set<LeasedBytes>();
   readonly #parts: DraftParts;
@@ -78,21 +79,14 @@ export class Draft {
   constructor(parts: DraftParts, node: Node, author: Identity, state: DraftState) {
     this.#parts = parts;
     this.#node = node;
+    this.author = author;
     this.#versions = new Versions(parts.view, node, author);
-    this.#extents = new Extents(parts.spool);
+    this.extents = new Extents(parts.spool);
     this.#state = state;
   }
 
   get state(): Readonly<DraftState> {
     return this.#state;
-  }
-
-  get extents(): Pick<Extents, "localBytes" | "writtenBytes" | "writtenEndBytes"> {
-    return this.#extents;
-  }
-
-  get author(): Identity {
-    return this.#versions.author;
   }
 
   /** It owes nothing to the committed version. */
@@ -117,30 +111,27 @@ export class Draft {
     return this.#upload?.lengthBytes ? this.#upload : null;
   }
 
-  get #isLeased(): boolean {
-    return this.stream !== null || this.#leases.size > 0 || this.#usesCreation;
+  get isLeased(): boolean {
+    return this.#isBound || this.#leases.size > 0;
   }
 
-  get isStreamed(): boolean {
-    return this.isWhole && this.#isLeased;
+  /** Some of its bytes end with its upload, or with the name of a new file. */
+  get #isBound(): boolean {
+    return this.stream !== null || (this.#creation !== null && this.extents.uses(this.#creation));
   }
 
   /** For a handover. A new log that has sent nothing starts over as appends instead. */
   get needsLeases(): boolean {
-    return this.#isLeased || (this.#state.kind === "new" && this.#state.order !== "appended");
-  }
-
-  get #usesCreation(): boolean {
-    return this.#creation !== null && this.#extents.uses(this.#creation);
+    return this.isLeased || (this.#state.kind === "new" && this.#state.order !== "appended");
   }
 
   lengthOver(base: FileStatus): number {
-    return this.#extents.lengthOver(this.isWhole ? 0 : base.lengthBytes);
+    return this.extents.lengthOver(this.isWhole ? 0 : base.lengthBytes);
   }
 
   /** The file as its writer sees it. */
   over(base: Bytes): Bytes {
-    return this.#extents.over(this.isWhole ? NO_BYTES : base);
+    return this.extents.over(this.isWhole ? NO_BYTES : base);
   }
 
   touch(writer: Identity): void {
@@ -164,7 +155,7 @@ export class Draft {
   /** Precedes a write. @param where "end" is the end of the file, without O_APPEND */
   noteWrite(start: number, end: number, where: "appended" | "end" | "elsewhere"): void {
     const { order } = this.#state;
-    if (where === "elsewhere" && this.#extents.within({ start, end }).length > 0) {
+    if (where === "elsewhere" && this.extents.within({ start, end }).length > 0) {
       this.overwriteCount += 1;
       this.#setOrder("overwriting");
     } else if (where === "elsewhere" || order === "overwriting") this.#setOrder("random");
@@ -183,7 +174,7 @@ export class Draft {
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED when the spool is full */
   async writeLocally(offsetBytes: number, bytes: Uint8Array): Promise<void> {
-    await this.#extents.write(offsetBytes, bytes);
+    await this.extents.write(offsetBytes, bytes);
     this.#releaseUnused();
   }
 
@@ -195,52 +186,45 @@ export class Draft {
 
   #noteSent(source: Upload, start: number, sentEnd: number): void {
     const end = Math.min(sentEnd, source.retainedBytes);
-    if (start < end) this.#extents.put({ start, end, source, position: start });
+    if (start < end) this.extents.put({ start, end, source, position: start });
   }
 
   #releaseUnused(): void {
     for (const lease of this.#leases)
-      if (!this.#extents.uses(lease) && this.#leases.delete(lease)) void lease.release();
+      if (!this.extents.uses(lease) && this.#leases.delete(lease)) void lease.release();
   }
 
   async truncate(lengthBytes: number): Promise<void> {
     this.stream?.noteChange(lengthBytes);
-    this.#extents.truncate(lengthBytes);
+    this.extents.truncate(lengthBytes);
     this.#releaseUnused();
-    if (lengthBytes === 0) await this.#startOver();
-    if (lengthBytes === 0 && this.stream === null) this.#setOrder("sequential");
-    else this.noteSeek();
-  }
-
-  async #startOver(): Promise<void> {
-    const [state, upload] = [this.#state, this.#upload];
-    await this.#extents.compact();
-    if (state.kind !== "new") this.#state = { kind: "rewrite", order: "sequential", upload: null };
-    else if (state.creation === null) return;
-    else state.upload = null;
-    await upload?.discard();
+    const [state, upload, order] = [this.#state, this.#upload, "sequential" as const];
+    if (lengthBytes > 0 || this.stream?.isNamed) return this.noteSeek();
+    if (state.kind !== "new") this.#state = { kind: "rewrite", order, upload: null };
+    else this.#state = state.creation ? { ...state, order, upload: null } : { ...state, order };
+    await Promise.all([upload?.isNamed || upload?.discard(), this.extents.compact()]);
   }
 
   extend(lengthBytes: number): void {
-    this.#extents.extend(lengthBytes);
+    this.extents.extend(lengthBytes);
     this.noteSeek();
   }
 
   /** Whether `streamTail` would free local bytes. */
   get hasTail(): boolean {
     // Only a sequential writer is unlikely to need its stream detached, and sent, once more.
-    if (this.stream === null && this.#isLeased) return this.isInOrder;
-    return this.#extents.writtenEndBytes > (this.stream?.lengthBytes ?? 0);
+    if (this.stream === null && this.isLeased) return this.isInOrder;
+    return this.extents.writtenEndBytes > (this.stream?.lengthBytes ?? 0);
   }
 
   get #staging(): Staging {
     const dropsHeaders = this.isWhole && !this.#parts.inheritsHeaders;
     // The leased bytes must not take the space of the version that is made of them.
-    return { dropsHeaders, ...(this.#isLeased && { mayOverflow: true }) };
+    return { dropsHeaders, ...(this.isLeased && { mayOverflow: true }) };
   }
 
   /** Sends the bytes behind the end of the stream, or begins one. A patch becomes a rewrite. */
-  async streamTail(endBytes = this.#extents.writtenEndBytes): Promise<void> {
+  async streamTail(endBytes = this.extents.writtenEndBytes): Promise<void> {
     const state = this.#state;
     invariant(state.kind !== "append", "appends never replace the version of others");
     const bytes = this.over(NO_BYTES);
@@ -252,16 +236,17 @@ export class Draft {
     await upload.fill(bytes, endBytes);
     this.#noteSent(upload, sentBytes, endBytes);
     this.#releaseUnused();
-    await this.#extents.compact();
+    await this.extents.compact();
   }
 
-  #hold(saved: SavedLease): Promise<LeasedBytes> {
-    return LeasedBytes.hold(this.#parts.view.cluster, saved, this.#parts.readBudgets);
+  async #hold(saved: SavedLease): Promise<LeasedBytes> {
+    const { view, readBudgets } = this.#parts;
+    return new LeasedBytes(await view.cluster.hold(saved.holder), saved, readBudgets);
   }
 
   /** Moves the local bytes, or those of a lease, under a new lease. */
   spill(from: LeasedBytes | null = null): Promise<void> {
-    return this.#extents.move(from, async (bytes) => {
+    return this.extents.move(from, async (bytes) => {
       const upload = await this.#versions.stageSpill();
       const send = () => upload.fill(bytes).then(() => upload.detach());
       const lease = await this.#hold(await send().finally(() => upload.discard()));
@@ -274,31 +259,28 @@ export class Draft {
 
   /** Ends the upload unpublished. Its bytes can be read then, also by the next process. */
   async detach(): Promise<void> {
-    const state = this.#state;
-    if (!("upload" in state) || state.upload === null) return;
-    const { upload } = state;
+    const [state, upload] = [this.#state, this.#upload];
+    if (!("upload" in state) || upload === null) return;
     const lease = await this.#hold(await upload.detach());
     mark("mount.streamDetached");
-    if (state.kind === "new" && state.creation === null)
-      this.#state = { ...state, creation: lease, upload: null };
-    else {
-      this.#state = Object.assign(state, { upload: null });
-      this.#leases.add(lease);
-    }
-    for (const extent of this.#extents.all.filter(({ source }) => source === upload))
-      this.#extents.put({ ...extent, source: lease });
+    if (!upload.isNamed) this.#leases.add(lease);
+    this.#state =
+      state.kind === "new"
+        ? { ...state, creation: state.creation ?? lease, upload: null }
+        : { ...state, upload: null };
+    for (const extent of this.extents.of(upload)) this.extents.put({ ...extent, source: lease });
     this.#releaseUnused();
   }
 
   /** Commits a new file without its bytes, which become a patch of it. */
   async commitEmpty(base: FileStatus, options: EditOptions): Promise<Committed> {
     if (this.stream !== null) await this.detach();
-    if (this.#usesCreation) await this.spill(this.#creation);
+    if (this.#isBound) await this.spill(this.#creation);
     const empty = new Draft(this.#parts, this.#node, this.author, this.#state);
     empty.#versions.fence = this.#versions.fence;
     return empty.commit(base, options).finally(() => {
       this.#state = { kind: "patch", order: "random" };
-      this.#extents.forgetTruncation();
+      this.extents.forgetTruncation();
       return empty.close();
     });
   }
@@ -337,20 +319,20 @@ export class Draft {
     const { stream } = this;
     if (stream === null) return;
     if (stream.isOutdated && stream.isWriteThrough) return this.detach();
-    await this.streamTail(this.#extents.lengthOver(0));
+    await this.streamTail(this.extents.lengthOver(0));
     if (!stream.isOutdated) return;
-    if (await stream.amend(this.#extents.asAmendmentOf(stream))) mark("mount.streamAmended");
+    if (await stream.amend(this.extents.asAmendmentOf(stream))) mark("mount.streamAmended");
     else await this.detach();
   }
 
   async #commitContent(base: FileStatus, options: EditOptions): Promise<Committed> {
     const isUnchanged =
       base.lengthBytes === 0 && this.lengthOver(base) === 0 && !isMarkedUnfinished(base);
-    if (this.#state.kind !== "new" && (isUnchanged || this.#extents.changesNothing))
+    if (this.#state.kind !== "new" && (isUnchanged || this.extents.changesNothing))
       return { status: base, isMerged: false };
     // Neither may replace a version that others have written meanwhile.
     const replaced = isUnchanged || this.#state.order === "appended" ? base : undefined;
-    const isRepeatable = this.stream === null && !this.#usesCreation;
+    const isRepeatable = !this.#isBound;
     const current = () => this.#versions.current(base, this.#state.kind !== "patch");
     // An edit of an outdated version could never be persisted.
     let target = base.isPersisted && !this.isWhole ? await current() : base;
@@ -359,7 +341,7 @@ export class Draft {
         const editing = { isAppend: this.#state.kind === "append", staging: this.#staging };
         const { status, isMerged } = await (this.isWhole
           ? this.#commitWhole(replaced)
-          : this.#versions.edit(target, this.#extents, { ...options, ...editing }));
+          : this.#versions.edit(target, this.extents, { ...options, ...editing }));
         return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
       } catch (error) {
         if (!isOvertaken(error) || !isRepeatable || attempt === ATTEMPTS_MAX) throw error;
@@ -398,33 +380,25 @@ export class Draft {
 
   /** It holds no bytes: the file was only created or truncated. */
   get isBlank(): boolean {
-    return this.stream === null && this.#extents.all.length === 0;
+    return this.stream === null && this.extents.all.length === 0;
   }
 
   save(): SavedDraft {
     invariant(this.stream === null, "a stream ends with its process");
-    const { author, modified, attributes, state } = this;
-    const leased = this.#extents.all.flatMap(({ source, ...extent }) =>
+    const leased = this.extents.all.flatMap(({ source, ...extent }) =>
       source instanceof LeasedBytes ? [{ ...extent, source: source.saved }] : [],
     );
-    const buffer = this.#extents.save();
-    return {
-      ...{ author, modified, fence: this.#versions.fence, prefix: null },
-      ...{ isAppendOnly: state.order === "appended", isSequential: this.isInOrder },
-      hasOverwritten: state.order === "overwriting",
-      ...savedLeases(state.kind, buffer, leased, this.#creation?.saved),
-      ...(attributes && { attributes }),
-    };
+    const { author, fence } = this.#versions;
+    const parts = { buffer: this.extents.save(), leased, creation: this.#creation?.saved };
+    return writeDraft({ ...this.#state, ...parts, author, fence, modified: this.modified });
   }
 
   async restore(saved: SavedDraft): Promise<void> {
-    const { kind, order, extents, leases } = readDraft(saved);
-    const held = new Map<SavedLease | null | undefined, LeasedBytes>();
-    for (const lease of leases) held.set(lease, await this.#hold(lease));
-    const creation = held.get(saved.creation);
-    for (const lease of held.values()) if (lease !== creation) this.#leases.add(lease);
-    const placed = extents.map((one) => ({ ...one, source: held.get(one.source) ?? null }));
-    await this.#extents.restore(saved.buffer, placed);
+    const { kind, order, extents, creation, leases } = await readDraft(saved, (one) =>
+      this.#hold(one),
+    );
+    for (const lease of leases) this.#leases.add(lease);
+    await this.extents.restore(saved.buffer, extents);
     if (creation !== undefined)
       this.#state = { kind: "new", order, creation, upload: null, attributes: saved.attributes };
     else if (order === "appended") this.#state = APPEND;
@@ -436,6 +410,6 @@ export class Draft {
   async close(): Promise<void> {
     const leases = [...this.#leases, this.#creation].map((lease) => lease?.release());
     await Promise.all([this.#upload?.discard(), ...leases]);
-    await this.#extents.close();
+    await this.extents.close();
   }
 }

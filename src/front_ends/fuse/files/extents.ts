@@ -26,12 +26,9 @@ export const NO_BYTES: Bytes = { lengthBytes: 0, read: async () => [] };
 /** The source of local bytes is null. */
 export type Extent = ExtentOf<Bytes | null>;
 
-export const localExtent = ({ start, end }: Range) => ({
-  start,
-  end,
-  source: null,
-  position: start,
-});
+export function localExtent({ start, end }: Range) {
+  return { start, end, source: null, position: start };
+}
 
 function cut(extent: Extent, from: number, to: number): Extent {
   const [start, end] = [Math.max(extent.start, from), Math.min(extent.end, to)];
@@ -62,6 +59,7 @@ export class Extents {
   /** The position in the scratch of each page that has local bytes. */
   #pages = new Map<number, number>();
   readonly #list: Extent[] = [];
+  readonly all: readonly Extent[] = this.#list;
   readonly #bytesBySource = new Map<Bytes | null, number>();
   /** The committed version does not count from here on. */
   #truncatedBytes = Number.POSITIVE_INFINITY;
@@ -70,10 +68,6 @@ export class Extents {
   constructor(spool: Spool) {
     this.#spool = spool;
     this.#scratch = new Scratch(spool);
-  }
-
-  get all(): readonly Extent[] {
-    return this.#list;
   }
 
   get changesNothing(): boolean {
@@ -96,6 +90,10 @@ export class Extents {
 
   uses(source: Bytes | null): boolean {
     return this.#bytesBySource.has(source);
+  }
+
+  of(wanted: Bytes | null): Extent[] {
+    return this.#list.filter(({ source }) => source === wanted);
   }
 
   lengthOver(baseBytes: number): number {
@@ -176,8 +174,7 @@ export class Extents {
 
   /** Frees the pages that no longer have local bytes. */
   async compact(): Promise<void> {
-    const local = this.#list.filter(({ source }) => source === null);
-    const used = new Set(local.flatMap((one) => [...pagesOf(one)]));
+    const used = new Set(this.of(null).flatMap((one) => [...pagesOf(one)]));
     // Pages are listed in the order of their positions, so each moves to a free one.
     const kept = [...this.#pages].filter(([page]) => used.has(page));
     for (const [index, [, from]] of kept.entries())
@@ -215,20 +212,15 @@ export class Extents {
 
   /** Moves the bytes of a source to another. They go in the order in which a commit reads them. */
   async move(from: Bytes | null, store: (bytes: Bytes) => Promise<Bytes>): Promise<void> {
-    const [moved, file] = [this.#list.filter(({ source }) => source === from), this.over(NO_BYTES)];
+    const [moved, file] = [this.of(from), this.over(NO_BYTES)];
     const packed = new Extents(this.#spool);
     for (const { start: position, end } of moved) {
       const start = packed.writtenEndBytes;
       packed.put({ start, end: start + end - position, source: file, position });
     }
-    if (moved.length > 0) {
-      const source = await store(packed.over(NO_BYTES));
-      let position = 0;
-      for (const { start, end } of moved) {
-        this.put({ start, end, source, position });
-        position += end - start;
-      }
-    }
+    const source = moved.length > 0 ? await store(packed.over(NO_BYTES)) : null;
+    for (const { start, end, position } of packed.all)
+      this.put({ start: position, end: position + end - start, source, position: start });
     await this.compact();
   }
 
@@ -251,7 +243,7 @@ export class Extents {
   /** The changes of a stream, in which each byte is at its offset. */
   asAmendmentOf(stream: Bytes): Patch {
     const lengthBytes = this.#lengthMinBytes;
-    const kept = this.#list.filter(({ source }) => source === stream);
+    const kept = this.of(stream);
     const others = [0, ...kept.map(({ end }) => end)].map((start, index) => ({
       start,
       end: kept[index]?.start ?? lengthBytes,
@@ -263,11 +255,10 @@ export class Extents {
 
   /** Without the leased extents. */
   save(): SavedBuffer {
-    const local = this.#list.filter(({ source }) => source === null);
     return {
       scratch: this.#scratch.save(),
       pages: this.#pages,
-      ranges: local.map(({ start, end }) => ({ start, end })),
+      ranges: this.of(null).map(({ start, end }) => ({ start, end })),
       truncatedBytes: this.#truncatedBytes,
       lengthMinBytes: this.#lengthMinBytes,
     };

@@ -3,8 +3,7 @@
  * @module
  */
 
-import { FuseError } from "../kernel/errno.ts";
-import type { HandleRow } from "../recovery/rows.ts";
+import type { FuseError } from "../kernel/errno.ts";
 import type { Opener, OpenFile } from "./open_file.ts";
 
 export type Handle = Opener & {
@@ -29,19 +28,6 @@ export type Handle = Opener & {
    */
   failure: { readonly error: FuseError; readonly isFinal: boolean } | null;
 };
-
-export function rowOfHandle({ number: _, client: __, file, failure, ...plain }: Handle): HandleRow {
-  const saved = failure && { code: failure.error.code, isFinal: failure.isFinal };
-  return { ...plain, node: file.node.id, failure: saved };
-}
-
-export async function handleOfRow(number: number, file: OpenFile, row: HandleRow): Promise<Handle> {
-  // Releases that did not note O_EXCL let every file keep its name.
-  const { node: _, failure: saved, isExclusive = true, ...plain } = row;
-  const failure = saved && { error: new FuseError(saved.code), isFinal: saved.isFinal };
-  const client = await file.clientOf(row.identity);
-  return { ...plain, number, file, client, isExclusive, failure };
-}
 
 /** Its reads must fail too, or they would silently return what it has overwritten. */
 export function hasLostWrites({ failure }: Handle): boolean {

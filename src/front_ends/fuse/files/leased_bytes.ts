@@ -5,7 +5,6 @@
  */
 import type { HeldClient } from "../../../client/user_clients.ts";
 import type { HeldLease } from "../../../client/write/detached_file.ts";
-import type { Cluster } from "../cluster.ts";
 import type { SavedLease } from "../recovery/rows.ts";
 import type { Bytes } from "./extents.ts";
 import type { ReadBudgets } from "./read_budget.ts";
@@ -18,16 +17,12 @@ export class LeasedBytes implements Bytes {
   readonly #lease: HeldLease | null;
   readonly #reader: VersionReader;
 
-  private constructor(client: HeldClient, saved: SavedLease, budgets: ReadBudgets) {
+  constructor(client: HeldClient, saved: SavedLease, budgets: ReadBudgets) {
     const { files } = client;
     this.saved = saved;
     this.#client = client;
     this.#lease = saved.status.isCompleted ? null : files.holdLease(saved);
     this.#reader = new VersionReader(this.#lease?.file ?? files.openKnown(saved.status), budgets);
-  }
-
-  static async hold(cluster: Cluster, saved: SavedLease, budgets: ReadBudgets) {
-    return new LeasedBytes(await cluster.hold(saved.holder), saved, budgets);
   }
 
   get lengthBytes(): number {

@@ -84,7 +84,7 @@ export class OpenFile implements OpenVersion {
   /** A program here has created or emptied it. */
   #wasEmptied = false;
   #timer: NodeJS.Timeout | undefined;
-  readonly #firstContent: FirstContent;
+  readonly #firstContent: FirstContent<OpenFile>;
   #lastWrite = 0;
   #activity: "idle" | "writing" | "suspended" = "idle";
   /** The row in the log, if that says that changes would end with this process. */
@@ -95,7 +95,7 @@ export class OpenFile implements OpenVersion {
     this.node = node;
     this.status = status;
     this.#statusAt = parts.view.nodes.tick();
-    this.#firstContent = new FirstContent(parts.view, this, () => this.#touch());
+    this.#firstContent = new FirstContent(parts, this);
     this.#touch();
   }
 
@@ -233,18 +233,9 @@ export class OpenFile implements OpenVersion {
     });
   }
 
-  #markIfLost(): Promise<void> {
-    const onRefused = (error: unknown) =>
-      this.#parts.onLost(this, new FuseError("EIO", error), true);
-    return this.#firstContent.markIfLost(onRefused);
-  }
-
   /** The last descriptor whose writes are lost is closed. */
   closeLost(writer: Identity, isExclusive: boolean): Promise<void> {
-    return this.inTurn(async () => {
-      await this.#markIfLost();
-      if (this.#draft === null) await this.#firstContent.setAside(writer, isExclusive);
-    });
+    return this.inTurn(() => this.#firstContent.setAside(writer, isExclusive));
   }
 
   /** Undoes an open that has created or emptied the file, unless something is written. */
@@ -318,11 +309,6 @@ export class OpenFile implements OpenVersion {
       const pieces = await draft.over(this.readerOf(client)).read(offsetBytes, lengthBytes);
       return pieces.map((bytes) => Payload.of(bytes));
     });
-  }
-
-  /** A program here has opened a log to read it. */
-  follow(): Promise<void> {
-    return this.inTurn(() => this.#publish("read"));
   }
 
   /** Begins the first version of a file that this mount has just created. */
@@ -499,15 +485,14 @@ export class OpenFile implements OpenVersion {
   /** @param options `isMidway`: a copy of its writer's descriptor may still be open */
   commit({ isMidway = false } = {}): Promise<void> {
     return this.inTurn(async () => {
-      await this.#markIfLost();
+      await this.#firstContent.markIfLost();
       await this.#publish("close");
       if (!isMidway) this.#firstContent.confirm();
     });
   }
 
-  /** The mount ends while a program writes. */
-  stop(): Promise<void> {
-    return this.inTurn(() => this.#publish("stop"));
+  publishFor(trigger: "read" | "stop"): Promise<void> {
+    return this.inTurn(() => this.#publish(trigger));
   }
 
   /** @param interval what the writes have done since the timer was started */
@@ -523,7 +508,7 @@ export class OpenFile implements OpenVersion {
       order: interval.isOverwritten ? "overwriting" : draft.state.order,
       // A file that has its final time is not going to be filled.
       hasHoles: draft.extents.writtenBytes < this.lengthBytes && !draft.attributes?.mtime,
-      isStreamed: draft.isStreamed,
+      isStreamed: draft.isWhole && draft.isLeased,
       isSlow: !interval.isFast && this.lengthBytes <= SPOOLED_BYTES_MAX,
       hidesOldBytes: this.status.lengthBytes > 0 && !this.#parts.followsRewrites,
     };
@@ -534,7 +519,8 @@ export class OpenFile implements OpenVersion {
 
   async #commit(draft: Draft, part: "all" | "empty", trigger: Trigger): Promise<void> {
     const [{ node }, { view }] = [this, this.#parts];
-    const defers = EARLY.includes(trigger) && (await this.#isWriteThrough(draft.author));
+    const files = EARLY.includes(trigger) && (await this.clientOf(draft.author)).files;
+    const defers = files && storesInUfs(await files.writeTypeAt(this.status.path));
     this.awaitsStore ||= defers;
     const hasPages = node.pagesVersion === versionOf(this.status);
     const isLog = this.hasOnlyAppends;
@@ -552,10 +538,6 @@ export class OpenFile implements OpenVersion {
     if (isMerged || !hasPages) this.#dropPages();
     else node.pagesVersion = versionOf(status);
     await closing;
-  }
-
-  async #isWriteThrough(author: Identity): Promise<boolean> {
-    return storesInUfs(await (await this.clientOf(author)).files.writeTypeAt(this.status.path));
   }
 
   /** As on a local disk, changes that could not be written are reported and not tried again. */

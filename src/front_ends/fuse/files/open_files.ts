@@ -23,7 +23,8 @@ import { type Node, versionOf } from "../names/nodes.ts";
 import { checkStorable } from "../names/storable_names.ts";
 import { READ, type View, WRITE } from "../names/view.ts";
 import { type SavedState, sourceOf } from "../recovery/rows.ts";
-import { type Handle, handleOfRow, hasLostWrites, reportFailure, rowOfHandle } from "./handle.ts";
+import { handleOfRow, rowOfHandle } from "../recovery/saved_handle.ts";
+import { type Handle, hasLostWrites, reportFailure } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
 import { isMarkedUnfinished, requireFinished } from "./unfinished.ts";
@@ -181,7 +182,8 @@ export class OpenFiles {
   /** The file with all that any host has committed so far. */
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
     const open = this.#byNode.get(node.id)?.file;
-    if (open?.hasOnlyAppends === true && mode.reads) await open.follow().catch(() => undefined);
+    if (open?.hasOnlyAppends === true && mode.reads)
+      await open.publishFor("read").catch(() => undefined);
     if (open?.deferred !== undefined) await open.sendDeferred();
     let isOvertaken = false;
     const find = async () => {
@@ -557,7 +559,7 @@ export class OpenFiles {
       const isMidway = [...handles].some(
         ({ change }) => change === "opened" || change === "written",
       );
-      await (isMidway ? file.stop() : file.commit());
+      await (isMidway ? file.publishFor("stop") : file.commit());
     };
     await Promise.allSettled([...this.#byNode.values()].map(end)); // failures are logged
   }

@@ -16,8 +16,7 @@ import { invariant } from "../../../base/common/invariant.ts";
 import type { OpenedFile } from "../../../client/read/opened_file.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 
-const MiB = 1024 * 1024;
-export const MEMORY_BYTES_MAX = MiB;
+export const MEMORY_BYTES_MAX = 1024 * 1024;
 
 /** The folder of the local files, and how much they may take together. */
 export class Spool {

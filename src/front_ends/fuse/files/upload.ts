@@ -31,6 +31,8 @@ export class Upload implements Bytes {
   retainedBytes = Number.POSITIVE_INFINITY;
   /** The share of the spool for that copy. */
   copyBytesMax = Number.POSITIVE_INFINITY;
+  /** Its blocks are in the cache only for the sake of `detach`. */
+  hasSurplusBlocks = false;
   /** The program has changed bytes that are sent. */
   isOutdated = false;
   /** Others have replaced the version before its publication was answered. */
@@ -77,16 +79,12 @@ export class Upload implements Bytes {
     return changedMsOf(this.status) + Math.floor(performance.now() - this.#begunMs) - 1;
   }
 
-  /** Its blocks are in the cache only for the sake of `detach`. */
-  get hasSurplusBlocks(): boolean {
-    return this.retainedBytes > 0 && Number.isFinite(this.retainedBytes);
-  }
-
   /** Lets a write-through be detached. THROUGH evicts nothing for that. Precedes the first byte. */
   async retain(spool: Spool): Promise<void> {
     if (this.#out.writeType === "CACHE_THROUGH") this.#out.retainBlocks();
     if (this.#out.writeType !== "THROUGH") return;
     this.retainedBytes = await this.#out.retainInFreeSpace();
+    this.hasSurplusBlocks = this.retainedBytes > 0;
     this.copyBytesMax = spool.spareBytes();
   }
 

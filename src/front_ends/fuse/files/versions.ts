@@ -38,12 +38,6 @@ export type Staging = CreateFileOptions & { readonly dropsHeaders?: boolean };
 /** `staging` is for a whole version, if the file cannot be edited. */
 type Editing = EditOptions & { readonly isAppend: boolean; readonly staging: Staging };
 
-/** All blocks of an edit must fit into the cache, while a whole version can overflow. */
-function needsRewrite(error: unknown): boolean {
-  const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
-  return isFull || hasReason(error, "NOT_EDITABLE");
-}
-
 export class Versions {
   readonly author: Identity;
   /** The session of the locks under which the bytes were written. */
@@ -136,7 +130,9 @@ export class Versions {
         return { status, isMerged };
       } catch (error) {
         const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
-        if (!needsRewrite(error) || !isInPlace) throw error;
+        // All blocks of an edit must fit into the cache, while a whole version can overflow.
+        const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
+        if (!(isFull || hasReason(error, "NOT_EDITABLE")) || !isInPlace) throw error;
         const old = new VersionReader(files.openKnown(target));
         return this.write(changes.over(old), staging, target).finally(() => old.close());
       }

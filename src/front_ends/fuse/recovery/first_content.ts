@@ -14,23 +14,36 @@ import { publicationOf } from "../files/publication.ts";
 import { isMarkedUnfinished, UNFINISHED_XATTR, unfinishedPath } from "../files/unfinished.ts";
 import { Versions } from "../files/versions.ts";
 import type { Identity } from "../host/identities.ts";
+import { FuseError } from "../kernel/errno.ts";
 import { isSameVersion, type Node, type OpenVersion } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
+import type { Recorder } from "./rows.ts";
 
-type File = OpenVersion & { readonly node: Node; adopt(status: FileStatus, askedAt: number): void };
+type OpenFile = OpenVersion & {
+  readonly node: Node;
+  adopt(status: FileStatus, askedAt: number): void;
+};
+
+type Parts<File> = {
+  readonly view: View;
+  readonly recorder: Recorder;
+  readonly onLost: (file: File, error: FuseError, wasWhole: boolean) => void;
+};
 
 /** Its methods that call the cluster need the file's lock. */
-export class FirstContent {
+export class FirstContent<File extends OpenFile> {
   /** `isLost`: in a crash, and the file is not marked yet. */
   #state: { readonly creator: Identity; readonly isLost: boolean } | null = null;
   readonly #view: View;
   readonly #file: File;
   readonly #onChange: () => void;
+  readonly #onRefused: (error: unknown) => void;
 
-  constructor(view: View, file: File, onChange: () => void) {
+  constructor({ view, recorder, onLost }: Parts<File>, file: File) {
     this.#view = view;
     this.#file = file;
-    this.#onChange = onChange;
+    this.#onChange = () => recorder.touch("files", file.node.id);
+    this.#onRefused = (error) => onLost(file, new FuseError("EIO", error), true);
   }
 
   get creator(): Identity | null {
@@ -65,7 +78,7 @@ export class FirstContent {
   }
 
   /** Marks the file, since its program may ignore the error of its close. */
-  async markIfLost(onRefused: (error: unknown) => void): Promise<void> {
+  async markIfLost(): Promise<void> {
     if (this.#state?.isLost !== true) return;
     const [view, file, { creator }] = [this.#view, this.#file, this.#state];
     try {
@@ -80,7 +93,7 @@ export class FirstContent {
     } catch (error) {
       if (isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED"))
         throw error;
-      onRefused(error);
+      this.#onRefused(error);
     }
     this.confirm();
   }
@@ -102,8 +115,10 @@ export class FirstContent {
 
   /** Renames a marked file whose writer has closed it, or a rerun would take it for done. */
   async setAside(writer: Identity, isExclusive: boolean): Promise<void> {
-    const [view, { node, status, isRemoved }] = [this.#view, this.#file];
-    if (!isMarkedUnfinished(status) || isRemoved) return;
+    await this.markIfLost();
+    const [view, { node, status, isRemoved, modified }] = [this.#view, this.#file];
+    // Another program may be writing it anew.
+    if (!isMarkedUnfinished(status) || isRemoved || modified !== null) return;
     // The name may be a lock. An empty file cannot be opened for reading.
     const keepsName = isExclusive || status.lengthBytes === 0;
     if (publicationOf({ kind: "lost", keepsName }, "close") !== "aside") return;

@@ -3,6 +3,7 @@
  * added to. A draft is saved in the oldest form that can hold it, so that a rollback keeps it.
  * @module
  */
+import type { NewAttributes } from "../../../base/common/posix.ts";
 import { localExtent, PAGE_BYTES } from "../files/extents.ts";
 import type { DraftFacts, Order } from "../files/publication.ts";
 import type { ExtentOf, FileRow, Range, SavedBuffer, SavedDraft, SavedLease } from "./rows.ts";
@@ -18,12 +19,30 @@ function isOneStream(leased: readonly Leased[], local: readonly Range[]): boolea
   return leased.every(isInPlace) && [...leased, ...local].reduce(bytesBelow, 0) === endBytes;
 }
 
-export function savedLeases(
-  kind: DraftFacts["kind"],
-  buffer: SavedBuffer,
-  leased: readonly Leased[],
-  creation: SavedLease | undefined,
-): Pick<SavedDraft, "buffer" | "base" | "creation" | "extents"> {
+type DraftImage = Pick<SavedDraft, "author" | "fence" | "modified" | "buffer" | "creation"> &
+  Pick<DraftFacts, "kind" | "order"> & {
+    readonly leased: readonly Leased[];
+    readonly attributes?: NewAttributes | undefined;
+  };
+
+export function writeDraft(draft: DraftImage): SavedDraft {
+  const { author, fence, modified, order, attributes } = draft;
+  return {
+    ...{ author, fence, modified, prefix: null },
+    isAppendOnly: order === "appended",
+    isSequential: order === "appended" || order === "sequential",
+    hasOverwritten: order === "overwriting",
+    ...bytesOf(draft),
+    ...(attributes && { attributes }),
+  };
+}
+
+function bytesOf({
+  kind,
+  buffer,
+  leased,
+  creation,
+}: DraftImage): Pick<SavedDraft, "buffer" | "base" | "creation" | "extents"> {
   const cutAt = (truncatedBytes: number) => ({ ...buffer, truncatedBytes });
   const last = leased.at(-1);
   const isWhole = kind === "new" || kind === "rewrite";
@@ -56,8 +75,14 @@ function* spilledOf({ ranges, segments = [] }: SavedBuffer): Generator<Leased> {
       }
 }
 
-/** `kind` is for a draft that is neither new nor an append. Later extents replace earlier ones. */
-export function readDraft(saved: SavedDraft) {
+/**
+ * `kind` is for a draft that is neither new nor an append. Later extents replace earlier ones.
+ * @param hold is called once for each lease. `leases` has the results, but for the creation
+ */
+export async function readDraft<Held>(
+  saved: SavedDraft,
+  hold: (lease: SavedLease) => Promise<Held>,
+) {
   const { buffer, prefix, creation } = saved;
   const { base = prefix ? { status: prefix, holder: saved.author } : undefined } = saved;
   const source = base === "creation" ? creation : base;
@@ -69,8 +94,16 @@ export function readDraft(saved: SavedDraft) {
     ...(saved.extents ?? []),
   ];
   const kind = source !== undefined || buffer.truncatedBytes === 0 ? "rewrite" : "patch";
-  const leases = new Set([creation ?? [], extents.flatMap((one) => one.source ?? [])].flat());
-  return { kind, order: orderOf(saved), extents, leases } as const;
+  const held = new Map<SavedLease | null | undefined, Held>();
+  for (const lease of new Set([creation, ...extents.map((one) => one.source)]))
+    if (lease) held.set(lease, await hold(lease));
+  return {
+    kind,
+    order: orderOf(saved),
+    extents: extents.map((one) => ({ ...one, source: held.get(one.source) ?? null })),
+    creation: held.get(creation),
+    leases: [...held].flatMap(([lease, result]) => (lease === creation ? [] : [result])),
+  } as const;
 }
 
 function orderOf({ isAppendOnly, isSequential, hasOverwritten }: SavedDraft): Order {
