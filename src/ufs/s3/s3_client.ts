@@ -99,7 +99,7 @@ export class S3Bucket {
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
-  readonly #integrity: BodyIntegrity;
+  readonly #integrity: Readonly<Record<"objects" | "parts", BodyIntegrity>>;
   #knowsCopyConditions = true;
   #knowsRemovalConditions = true;
   /** False once a copy of the same bytes had another etag. */
@@ -114,7 +114,9 @@ export class S3Bucket {
     const { accessKeyId = "", secretAccessKey = "" } = options.credentials ?? {};
     // Only tests have shorter ones. Masking those would make messages unreadable.
     this.#secrets = [secretAccessKey, accessKeyId].filter(({ length }) => length > 3);
-    this.#integrity = new BodyIntegrity((options.dialect ?? null) === null);
+    const integrityOf = (subject: string) =>
+      new BodyIntegrity((options.dialect ?? null) === null, subject, options.onModeChange);
+    this.#integrity = { objects: integrityOf("object"), parts: integrityOf("part") };
     this.#loaded = load(options);
     this.#loaded.catch(() => {}); // thrown by each call
   }
@@ -211,7 +213,7 @@ export class S3Bucket {
   ): Promise<void> {
     const input = { ...this.#key(key), ...this.#sealed(), ...headerFields(headers, this.traits) };
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      this.#integrity.send(bytes, (body, prepared) =>
+      this.#integrity.objects.send(bytes, (body, prepared) =>
         client.send(prepared(confirmed(new sdk.PutObjectCommand({ ...input, ...body }), confirm))),
       ),
     );
@@ -240,11 +242,14 @@ export class S3Bucket {
       Metadata: { ...fields.Metadata, [MAKER]: maker },
     };
     const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
-      this.#integrity.send(bytes, (body, prepared) =>
-        once.send(
-          prepared(new sdk.PutObjectCommand({ ...input, ...body })),
-          abortSignal && { abortSignal },
-        ),
+      this.#integrity.objects.send(
+        bytes,
+        (body, prepared) =>
+          once.send(
+            prepared(new sdk.PutObjectCommand({ ...input, ...body })),
+            abortSignal && { abortSignal },
+          ),
+        false,
       ),
     );
     return bare(ETag);
@@ -645,13 +650,13 @@ export class S3Bucket {
       `write ${this.#at(key)}`,
       ({ sdk, client, parts }) => {
         const bySdk = () =>
-          this.#integrity.send(bytes, (body, prepared) =>
+          this.#integrity.parts.send(bytes, (body, prepared) =>
             client.send(prepared(new sdk.UploadPartCommand({ ...input, ...body })), {
               abortSignal: signal,
             }),
           );
         const body = bytes instanceof UploadBody ? bytes : UploadBody.of(bytes);
-        return parts.send({ key, uploadId, number, body, signal }, bySdk);
+        return parts.send({ key, uploadId, number, body, signal }, this.#integrity.parts, bySdk);
       },
     );
     if (algorithm !== undefined) onEncrypted?.(algorithm);

@@ -11,6 +11,7 @@ import { TestCertificates } from "../../network/tls/certificate_fixture.ts";
 import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../network/tls/certificates.ts";
 import { s3Agents } from "./s3_agents.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
+import { FALLBACK_MS } from "./s3_mode.ts";
 import { s3 } from "./s3_sdk.ts";
 import { UploadBody } from "./upload_body.ts";
 
@@ -21,19 +22,32 @@ const HASHES: Record<string, string> = {
   [createHash("sha256").update(BODY).digest("hex")]: "signed",
 };
 
-const wayOf = (headers: IncomingHttpHeaders) =>
-  `${HASHES[`${headers["x-amz-content-sha256"]}`]}${headers["x-amz-checksum-crc32c"] === CRC ? "+crc" : ""}`;
+function wayOf(headers: IncomingHttpHeaders): string {
+  const crc = headers["x-amz-checksum-crc32c"] === CRC ? "+crc" : "";
+  const other = headers["x-amz-checksum-crc32"] === undefined ? "" : "+sdk";
+  return `${HASHES[`${headers["x-amz-content-sha256"]}`] ?? "short"}${crc}${other}`;
+}
 
-/** Uploads twice. @returns the ways of all requests, and the error */
-async function upload(t: TestContext, scheme: string, refusalOf: (way: string) => string | null) {
+/** Null for a success that echoes the CRC; else a status, and the error's code and message. */
+type Store = (way: string, count: number) => string | null;
+
+/**
+ * Uploads three times, and once more after all fallbacks have expired.
+ * @returns the ways of all requests, the changes of modes, and the error
+ */
+async function upload(t: TestContext, scheme: string, store: Store, body = BODY) {
   const ways: string[] = [];
+  let count = 0;
   const answer: RequestListener = async (request, response) => {
-    const isWhole = BODY.equals(Buffer.concat(await request.toArray()));
-    ways.push(isWhole ? wayOf(request.headers) : "other bytes");
-    const [status = "200", code] = refusalOf(wayOf(request.headers))?.split(" ") ?? [];
+    const isWhole = body.equals(Buffer.concat(await request.toArray()));
+    const way = wayOf(request.headers);
+    ways.push(isWhole ? way : "other bytes");
+    const [status, code, message = "No"] = store(way, ++count)?.split(" ") ?? [];
+    if (status === undefined && way.endsWith("+crc"))
+      response.setHeader("x-amz-checksum-crc32c", CRC);
     response
-      .writeHead(Number(status))
-      .end(code && `<Error><Code>${code}</Code><Message>No</Message></Error>`);
+      .writeHead(Number(status ?? 200))
+      .end(code && `<Error><Code>${code}</Code><Message>${message}</Message></Error>`);
   };
   const certificates = await TestCertificates.make();
   const folder = certificates.folder(await certificates.issue());
@@ -50,37 +64,74 @@ async function upload(t: TestContext, scheme: string, refusalOf: (way: string) =
     requestHandler: s3Agents(1, { extraCas: [ca ?? ""] }),
   });
   t.after(() => [client.destroy(), server.close(), certificates.remove()]);
-  const integrity = new BodyIntegrity(true);
+  const integrity = new BodyIntegrity(true, "part", ({ value }) => ways.push(`(${value})`));
   const put = () =>
-    integrity.send(BODY, (fields, prepared) =>
+    integrity.send(body, (fields, prepared) =>
       client.send(prepared(new s3.PutObjectCommand({ Bucket: "b", Key: "k", ...fields }))),
     );
+  const putLater = () => {
+    const now = performance.now.bind(performance);
+    t.mock.method(performance, "now", () => now() + FALLBACK_MS);
+    ways.push("…");
+    return put();
+  };
   await put()
     .then(put)
+    .then(put)
+    .then(putLater)
     .catch(({ name }: Error) => ways.push(name));
   return ways.join(" ");
 }
 
-const CASES: readonly (readonly [string, string, (way: string) => string | null, string])[] = [
-  ["over TLS, the payload is unsigned", "https", () => null, "unsigned+crc unsigned+crc"],
-  ["over plain HTTP, it is signed", "http", () => null, "signed+crc signed+crc"],
+const PROVEN = "signed+crc (unsigned)";
+const CASES: readonly (readonly [string, string, Store, string])[] = [
   [
-    "a policy against unsigned payloads is learned",
+    "over TLS, the payload is unsigned once the store has echoed a CRC",
+    "https",
+    () => null,
+    `${PROVEN} unsigned+crc unsigned+crc … unsigned+crc`,
+  ],
+  [
+    "a store that ignores the CRC gets signed payloads",
+    "https",
+    () => "200",
+    "signed+crc signed+crc signed+crc … signed+crc",
+  ],
+  [
+    "an unsigned payload without an echo is sent again",
+    "https",
+    (_, count) => (count === 2 ? "200" : null),
+    `${PROVEN} unsigned+crc (signed) signed+crc signed+crc … (unproven) ${PROVEN}`,
+  ],
+  [
+    "over plain HTTP, it is signed",
+    "http",
+    () => null,
+    "signed+crc signed+crc signed+crc … signed+crc",
+  ],
+  [
+    "a policy against unsigned payloads is learned, for a while",
     "https",
     (way) => (way.startsWith("unsigned") ? "403 AccessDenied" : null),
-    "unsigned+crc signed+crc signed+crc",
+    `${PROVEN} unsigned+crc signed+crc (signed) signed+crc … (unproven) ${PROVEN}`,
   ],
   [
-    "a store without CRC-32C is learned",
+    "a store without CRC-32C gets the SDK's checksum, for a while",
     "http",
-    (way) => (way.endsWith("crc") ? "400 InvalidArgument" : null),
-    "signed+crc signed signed",
+    (way, count) => (way.endsWith("crc") && count < 5 ? "400 InvalidArgument" : null),
+    "signed+crc signed+sdk (sdk) signed+sdk signed+sdk … (crc32c) signed+crc",
   ],
   [
-    "a missing permission is reported",
+    "a store that refuses every checksum gets a signed payload without one",
     "https",
-    () => "403 AccessDenied",
-    "unsigned+crc signed+crc AccessDenied",
+    (way, count) => (way.includes("+") && count < 6 ? "400 InvalidRequest Checksum" : null),
+    `signed+crc signed+sdk signed (none) signed signed … (crc32c) ${PROVEN}`,
+  ],
+  [
+    "a missing permission is reported, and changes no mode",
+    "https",
+    (_, count) => (count > 1 ? "403 AccessDenied" : null),
+    `${PROVEN} unsigned+crc signed+crc AccessDenied`,
   ],
   [
     "a signed payload that was damaged is no refusal",
@@ -91,14 +142,19 @@ const CASES: readonly (readonly [string, string, (way: string) => string | null,
   [
     "bytes that do not match are not sent again without their checksum",
     "https",
-    () => "400 BadDigest",
-    "unsigned+crc BadDigest",
+    (_, count) => (count > 1 ? "400 BadDigest" : null),
+    `${PROVEN} unsigned+crc BadDigest`,
   ],
 ];
 
-for (const [name, scheme, refusalOf, expected] of CASES)
-  test(`an upload: ${name}`, async (t) =>
-    assert.equal(await upload(t, scheme, refusalOf), expected));
+for (const [name, scheme, store, expected] of CASES)
+  test(`an upload: ${name}`, async (t) => assert.equal(await upload(t, scheme, store), expected));
+
+test("a short last part also reaches a store that refuses every checksum", async (t) => {
+  const store: Store = (way) => (way.includes("+") ? "400 InvalidRequest Checksum" : null);
+  const ways = await upload(t, "https", store, BODY.subarray(0, 9));
+  assert.equal(ways, "short+sdk short (none) short short … (crc32c) short+sdk short (none)");
+});
 
 test("an upload that is refused before it is read frees its connection", async (t) => {
   const refusal = "<Error><Code>SlowDown</Code></Error>";

@@ -1,15 +1,17 @@
 /**
  * Protects the body of an upload without hashing it on the main thread, as the SDK would twice.
  *
- * The store gets the CRC-32C that has come with the bytes, and so checks their whole way. Over TLS
- * the payload is unsigned; over plain HTTP another thread computes its SHA-256. A store or bucket
- * policy that refuses one of the two gets the request again without it, and all later ones, too.
+ * The store gets the CRC-32C that has come with the bytes, and so checks their whole way. But some
+ * stores ignore it. So the payload is signed, with a SHA-256 from another thread, unless the
+ * connection has TLS and the store's answers echo the CRC. A store that refuses the CRC gets the
+ * SDK's own checksum, or else none; the signature then protects the body.
  * @module
  */
 import { Readable, type Writable } from "node:stream";
 import { messageOf } from "../../base/common/errors.ts";
 import { BODY_HASH } from "./s3_lean_signer.ts";
-import { flatBytesOf, UploadBody } from "./upload_body.ts";
+import { FALLBACK_MS, type OnModeChange, StoreMode } from "./s3_mode.ts";
+import { UploadBody } from "./upload_body.ts";
 
 export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
 /** For shorter bodies the SDK's hashes cost less than the rest of the request. */
@@ -17,15 +19,20 @@ const BODY_BYTES_MIN = 256 * 1024;
 /** BadDigest is no refusal: the store has got other bytes than their checksum stands for. */
 const REFUSALS = /^(InvalidArgument|InvalidRequest|NotImplemented)$/;
 
-/** Without `sendsCrc`, the SDK adds the checksum of its own choice. */
-type Way = { readonly isUnsigned: boolean; readonly sendsCrc: boolean };
+const CHECKSUM_HEADER = /^x-amz-(checksum-|sdk-checksum-)/;
+
+/** "sdk": the checksum of the SDK's own choice. */
+type Checksum = "crc32c" | "sdk" | "none";
+type Way = { readonly checksum: Checksum; readonly isUnsigned: boolean };
+/** "unproven": signed until the store echoes a CRC. "signed": whatever it echoes. */
+type Signing = "unproven" | "unsigned" | "signed";
 type Request = { protocol: string; headers: Record<string, string>; body: unknown };
 type Middleware = <A extends { request: unknown }, R>(
   next: (args: A) => Promise<R>,
 ) => (args: A) => Promise<R>;
 type Command = {
   readonly middlewareStack: {
-    add(middleware: Middleware, place: { readonly step: "build" }): void;
+    add(middleware: Middleware, place: { readonly step: "build"; readonly priority: "low" }): void;
     add(
       middleware: Middleware,
       place: { readonly step: "deserialize"; readonly priority: "high" },
@@ -41,48 +48,96 @@ export type BodyFields = {
 };
 /** Makes the command with these fields, passes it through `prepared`, and sends it. */
 type Send<R> = (fields: BodyFields, prepared: <C extends Command>(command: C) => C) => Promise<R>;
+type Answer = { readonly ChecksumCRC32C?: string | undefined };
 
+/** One for objects and one for parts, since a store may treat them differently. */
 export class BodyIntegrity {
-  #way: Way;
+  readonly #isS3: boolean;
+  readonly #checksum: StoreMode<Checksum>;
+  readonly #signing: StoreMode<Signing>;
 
-  /** @param isS3 false for a dialect, whose stores know neither of the two */
-  constructor(isS3: boolean) {
-    this.#way = { isUnsigned: isS3, sendsCrc: isS3 };
+  /** @param isS3 false for a dialect, whose stores know neither CRC-32C nor unsigned payloads */
+  constructor(isS3: boolean, subject = "object", onChange?: OnModeChange) {
+    this.#isS3 = isS3;
+    this.#checksum = new StoreMode(`${subject}Checksum`, isS3 ? "crc32c" : "sdk", onChange);
+    this.#signing = new StoreMode<Signing>(`${subject}Payload`, "unproven", onChange);
   }
 
-  async send<R>(bytes: Uint8Array | UploadBody, send: Send<R>): Promise<R> {
-    if (bytes.length < BODY_BYTES_MIN) return send({ Body: flatBytesOf(bytes) }, (same) => same);
+  /** Whether a payload with a CRC-32C may be unsigned over TLS. */
+  get mayBeUnsigned(): boolean {
+    return this.#signing.value === "unsigned";
+  }
+
+  /**
+   * Learns from the success of a request that had a CRC-32C and TLS.
+   * @returns false when nothing has protected its body
+   */
+  noteAnswer(wasUnsigned: boolean, isEchoed: boolean): boolean {
+    if (isEchoed && this.#signing.value === "unproven")
+      this.#signing.set("unsigned", "The store verifies CRC-32C");
+    if (!isEchoed && this.mayBeUnsigned)
+      this.#signing.set("signed", "The store has stopped echoing CRC-32C", FALLBACK_MS);
+    return isEchoed || !wasUnsigned;
+  }
+
+  /** @param isRepeatable false for a request whose own success would make it fail the next time */
+  async send<R extends Answer>(
+    bytes: Uint8Array | UploadBody,
+    send: Send<R>,
+    isRepeatable = true,
+  ): Promise<R> {
     const body = bytes instanceof UploadBody ? bytes : UploadBody.of(bytes);
-    for (let way = this.#way, isFallback = false; ; isFallback = true) {
+    const first = this.#firstWay(body);
+    for (let way = first, refusal = ""; ; ) {
       const attempt = new Attempt(body, way);
       try {
         const result = await send(await attempt.fields(), (command) => attempt.prepare(command));
-        if (isFallback) this.#way = way;
-        return result;
+        this.#keepFallback(first, way, refusal);
+        if (way.checksum !== "crc32c" || !attempt.wasSecure) return result;
+        const isEchoed = result.ChecksumCRC32C === (await body.crc32c());
+        if (this.noteAnswer(way.isUnsigned, isEchoed) || !isRepeatable) return result;
+        way = { ...way, isUnsigned: false };
       } catch (error) {
-        way = wayAfter(error, { ...way, isUnsigned: attempt.wasUnsigned });
+        if (!this.#isS3) throw error;
+        way = wayAfter(error, { ...way, isUnsigned: way.isUnsigned && attempt.wasSecure });
+        refusal = `The store has answered: ${messageOf(error)}`;
       }
     }
+  }
+
+  #firstWay({ length }: UploadBody): Way {
+    const checksum = this.#checksum.value;
+    if (checksum !== "crc32c") return { checksum, isUnsigned: false };
+    if (length < BODY_BYTES_MIN) return { checksum: "sdk", isUnsigned: false };
+    return { checksum, isUnsigned: this.mayBeUnsigned };
+  }
+
+  /** Only a success shows that the first way was the cause of its refusal. */
+  #keepFallback(first: Way, last: Way, refusal: string): void {
+    if (refusal === "") return;
+    if (last.checksum !== first.checksum) this.#checksum.set(last.checksum, refusal, FALLBACK_MS);
+    else if (first.isUnsigned) this.#signing.set("signed", refusal, FALLBACK_MS);
   }
 }
 
 /** @throws the error, unless the way may have caused it */
-function wayAfter(error: unknown, { isUnsigned, sendsCrc }: Way): Way {
+function wayAfter(error: unknown, { isUnsigned, checksum }: Way): Way {
   const { name = "", $metadata } = error as {
     name?: string;
     $metadata?: { httpStatusCode?: number };
   };
   const status = $metadata?.httpStatusCode;
   const isRefusal = REFUSALS.test(name) || status === 501;
-  const blamesCrc = !isUnsigned || /checksum|crc/i.test(messageOf(error));
-  if (sendsCrc && isRefusal && blamesCrc) return { isUnsigned, sendsCrc: false };
+  const blamesChecksum = isRefusal && /checksum|crc/i.test(messageOf(error));
   const wantsHash = isRefusal || status === 403 || name === "XAmzContentSHA256Mismatch";
-  if (isUnsigned && wantsHash) return { isUnsigned: false, sendsCrc };
+  if (isUnsigned && wantsHash && !blamesChecksum) return { isUnsigned: false, checksum };
+  if (checksum === "crc32c" && isRefusal) return { isUnsigned: false, checksum: "sdk" };
+  if (checksum === "sdk" && blamesChecksum) return { isUnsigned: false, checksum: "none" };
   throw error;
 }
 
 class Attempt {
-  wasUnsigned = false;
+  wasSecure = false;
   readonly #body: UploadBody;
   readonly #way: Way;
 
@@ -91,26 +146,31 @@ class Attempt {
     this.#way = way;
   }
 
+  /** For "none", the CRC-32C only keeps the SDK from adding a checksum, and is removed later. */
   async fields(): Promise<BodyFields> {
     const body = this.#body;
-    if (!this.#way.sendsCrc) return { Body: body.flat() };
+    if (this.#way.checksum === "sdk") return { Body: body.flat() };
     // The SDK has no reason to look at it, and gets a stream each time that it sends the request.
     const Body = body as unknown as Buffer;
     return { Body, ContentLength: body.length, ChecksumCRC32C: await body.crc32c() };
   }
 
   prepare<C extends Command>(command: C): C {
-    command.middlewareStack.add(this.#sign, { step: "build" });
-    if (this.#way.sendsCrc)
+    const isStreamed = this.#way.checksum !== "sdk";
+    if (isStreamed || this.#body.length >= BODY_BYTES_MIN)
+      command.middlewareStack.add(this.#sign, { step: "build", priority: "low" });
+    if (isStreamed)
       command.middlewareStack.add(this.#stream, { step: "deserialize", priority: "high" });
     return command;
   }
 
   readonly #sign: Middleware = (next) => async (args) => {
     const { protocol, headers } = args.request as Request; // as all of the SDK's
-    this.wasUnsigned = this.#way.isUnsigned && protocol === "https:";
-    const hash = this.wasUnsigned ? UNSIGNED_PAYLOAD : await this.#body.sha256();
-    headers[BODY_HASH] = hash;
+    this.wasSecure = protocol === "https:";
+    const isUnsigned = this.#way.isUnsigned && this.wasSecure;
+    headers[BODY_HASH] = isUnsigned ? UNSIGNED_PAYLOAD : await this.#body.sha256();
+    if (this.#way.checksum === "none")
+      for (const name of Object.keys(headers)) if (CHECKSUM_HEADER.test(name)) delete headers[name];
     return next(args);
   };
 

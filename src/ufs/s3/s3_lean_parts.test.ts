@@ -24,7 +24,10 @@ async function upload(t: TestContext, statusOf: (leanCount: number) => number | 
     const status = senders.at(-1) === "lean" ? statusOf(leanCount) : null;
     return status === null ? null : { status, code: "No" };
   };
-  const bucket = new S3Bucket(s3.options);
+  const bucket = new S3Bucket({
+    ...s3.options,
+    onModeChange: ({ mode, value }) => senders.push(`(${mode}: ${value})`),
+  });
   const uploadId = await bucket.begin(KEY, "maker");
   const parts = [];
   for (const number of [1, 2, 3, 4]) {
@@ -47,5 +50,8 @@ test("only the first part goes through the SDK", async (t) =>
 test("the SDK repeats a part that has failed", async (t) =>
   assert.equal(await upload(t, (count) => (count === 1 ? 503 : null)), "sdk lean sdk lean lean"));
 
-test("a store that takes only the SDK's parts gets no others", async (t) =>
-  assert.equal(await upload(t, () => 403), "sdk lean sdk sdk sdk"));
+test("one passing 400 changes nothing", async (t) =>
+  assert.equal(await upload(t, (count) => (count === 1 ? 400 : null)), "sdk lean sdk lean lean"));
+
+test("a store that takes only the SDK's parts gets no others after two refusals", async (t) =>
+  assert.equal(await upload(t, () => 403), "sdk lean sdk lean sdk (partSender: sdk) sdk"));

@@ -10,14 +10,17 @@ import type { S3Client, UploadPartCommandOutput } from "@aws-sdk/client-s3";
 import { ENCRYPTION } from "../../base/common/object_headers.ts";
 import { uriEncode } from "../../base/common/uri_encode.ts";
 import type { ResponseHead } from "../lean_connection.ts";
-import { UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
+import { type BodyIntegrity, UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
 import { BODY_HASH } from "./s3_lean_signer.ts";
+import { FALLBACK_MS, type OnModeChange, StoreMode } from "./s3_mode.ts";
 import { type Sent, type Template, Templates } from "./s3_template.ts";
 import type { UploadBody } from "./upload_body.ts";
 
 const CRC = "x-amz-checksum-crc32c";
-/** Statuses that blame the request's form, if the SDK's then succeeds. 0 is that of HTTP/1.0. */
+/** Statuses that may blame a request's form, if the SDK's succeeds. 0 is that of HTTP/1.0. */
 const REFUSALS = [0, 400, 403, 405, 411, 501];
+/** A timeout or a damaged body gets 400, too. So it takes this many refusals in a row. */
+const REFUSALS_MAX = 2;
 
 export type LeanPart = {
   readonly key: string;
@@ -34,11 +37,13 @@ export class LeanParts {
   readonly #templates: Templates;
   readonly #onRequest: () => void;
   #template: Template | null = null;
-  #isUnsigned = false;
+  #isSecure = false;
+  #refusalCount = 0;
   /** Each part would be sent twice to a store that takes only those of the SDK. */
-  #isRefused = false;
+  readonly #sender: StoreMode<"direct" | "sdk">;
 
-  constructor(client: S3Client, onRequest = () => {}) {
+  constructor(client: S3Client, onRequest = () => {}, onModeChange?: OnModeChange) {
+    this.#sender = new StoreMode<"direct" | "sdk">("partSender", "direct", onModeChange);
     this.#templates = new Templates(client);
     this.#onRequest = onRequest;
     client.middlewareStack.add(
@@ -54,26 +59,36 @@ export class LeanParts {
   }
 
   #learn(sent: Sent, { Key }: { readonly Key?: string }): void {
-    if (this.#isRefused || !(CRC in sent.headers)) return;
+    if (!(CRC in sent.headers)) return;
     this.#template ??= this.#templates.of(sent, Key);
-    this.#isUnsigned = sent.headers[BODY_HASH] === UNSIGNED_PAYLOAD;
+    this.#isSecure = sent.protocol === "https:";
   }
 
-  async send(part: LeanPart, bySdk: () => Promise<Answer>): Promise<Answer> {
+  async send(part: LeanPart, integrity: BodyIntegrity, bySdk: () => Promise<Answer>) {
     const template = this.#template;
-    if (template === null) return bySdk();
+    if (template === null || this.#sender.value === "sdk") return bySdk();
+    const isUnsigned = this.#isSecure && integrity.mayBeUnsigned;
     // The SDK's own attempt reports what is wrong.
-    const head = await this.#put(template, part).catch(() => null);
+    const head = await this.#put(template, part, isUnsigned).catch(() => null);
     const ETag = head?.status === 200 ? head.headers.get("etag") : undefined;
-    if (ETag !== undefined) return { ETag, ServerSideEncryption: head?.headers.get(ENCRYPTION) };
+    if (head === null || ETag === undefined) return this.#repeat(template, head, bySdk);
+    this.#refusalCount = 0;
+    const isEchoed = head.headers.get(CRC) === (await part.body.crc32c());
+    if (this.#isSecure && !integrity.noteAnswer(isUnsigned, isEchoed)) return bySdk();
+    return { ETag, ServerSideEncryption: head.headers.get(ENCRYPTION) };
+  }
+
+  async #repeat(failed: Template, head: ResponseHead | null, bySdk: () => Promise<Answer>) {
+    // Parts that fail at the same time count once.
+    const isRefusal = failed === this.#template && head !== null && REFUSALS.includes(head.status);
     this.#template = null;
     const answer = await bySdk();
-    this.#isRefused ||= head !== null && REFUSALS.includes(head.status);
-    if (this.#isRefused) this.#template = null;
+    if (isRefusal && ++this.#refusalCount >= REFUSALS_MAX)
+      this.#sender.set("sdk", `The store has answered with ${head.status}`, FALLBACK_MS);
     return answer;
   }
 
-  async #put(template: Template, part: LeanPart): Promise<ResponseHead | null> {
+  async #put(template: Template, part: LeanPart, isUnsigned: boolean) {
     const { key, uploadId, number, body, signal } = part;
     if (template.direct === null) return null;
     const { target, headers } = await this.#templates.signed(template, {
@@ -83,7 +98,7 @@ export class LeanParts {
       headers: {
         "content-length": `${body.length}`,
         [CRC]: await body.crc32c(),
-        [BODY_HASH]: this.#isUnsigned ? UNSIGNED_PAYLOAD : await body.sha256(),
+        [BODY_HASH]: isUnsigned ? UNSIGNED_PAYLOAD : await body.sha256(),
       },
     });
     const pieces = body.pieces.map(({ bytes }) => bytes);

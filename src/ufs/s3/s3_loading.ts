@@ -96,7 +96,14 @@ export async function load(options: S3Options): Promise<Loaded> {
   const clock = new StoreClock();
   readDates(client, clock);
   const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest);
-  return { sdk, client, once, clock, lean, parts: new LeanParts(client, onRequest) };
+  return {
+    sdk,
+    client,
+    once,
+    clock,
+    lean,
+    parts: new LeanParts(client, onRequest, options.onModeChange),
+  };
 }
 
 function beforeSending(client: Client, notify: () => void): void {

@@ -2,10 +2,12 @@
  * The options of a bucket and the data of its objects, for s3_client.ts and the modules below it.
  * @module
  */
+
 import type { HttpProxy } from "../http_proxy.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
 import type { MountEncryption } from "./s3_encryption.ts";
 import type { S3ListedObject } from "./s3_listing.ts";
+import type { OnModeChange } from "./s3_mode.ts";
 
 export type S3Options = MountEncryption & {
   readonly bucket: string;
@@ -32,6 +34,7 @@ export type S3Options = MountEncryption & {
   readonly socketsMax?: number;
   /** Called for each HTTP request, including retries. */
   readonly onRequest?: (() => void) | undefined;
+  readonly onModeChange?: OnModeChange | undefined;
   /** A call fails when the server sends nothing for this long. */
   readonly silenceMaxMs?: number;
   /** False for stores that cannot remove many objects in one call. */
