@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { type Addresses, Resolver } from "./resolver.ts";
 
@@ -36,13 +36,50 @@ test("a prompt name server has the last word", async () => {
   await assert.rejects(answered("a", failure("EAI_AGAIN")), /EAI_AGAIN/);
 });
 
-test("the last addresses answer while the name server is slow or fails", async () => {
+/** Lets the timers of a resolver run. */
+async function pass(t: TestContext, timeMs: number): Promise<void> {
+  await turn();
+  t.mock.timers.tick(timeMs);
+  await turn();
+}
+
+test("a slow name server is awaited, since the last address may be another host's", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const { resolver, running, answered } = manual();
   await answered("a", at("10.0.0.1"));
-  for (let i = 0; i < 5; i++) assert.deepEqual(await resolver.resolve("a"), at("10.0.0.1"));
-  assert.equal(running.length, 1);
+  const answer = resolver.resolve("a");
+  await pass(t, 500);
+  await running.pop()?.end(at("10.0.0.2"));
+  assert.deepEqual(await answer, at("10.0.0.2"));
+});
+
+test("a dead name server delays one lookup, and then the last addresses answer", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { resolver, running, answered } = manual();
+  const within = async (timeMs: number, host: string) =>
+    (await Promise.all([resolver.resolve(host), pass(t, timeMs)]))[0];
+  for (const host of ["a", "b"]) await answered(host, at("10.0.0.1"));
+  assert.deepEqual(await within(750, "a"), at("10.0.0.1"));
+  assert.deepEqual(await within(0, "a"), at("10.0.0.1"));
+  assert.deepEqual(await within(25, "b"), at("10.0.0.1"));
+  assert.equal(running.length, 2);
+  for (const lookup of running.splice(0)) await lookup.end(failure("EAI_AGAIN"));
+  assert.deepEqual(await within(25, "a"), at("10.0.0.1"));
   await running.pop()?.end(at("10.0.0.2"));
   assert.deepEqual(await answered("a", failure("EAI_AGAIN")), at("10.0.0.2"));
+});
+
+test("requests spread over the addresses of the preferred family, in any order of the answers", async () => {
+  const { resolver, running, answered } = manual();
+  const all = ["10.0.0.2", "10.0.0.3", "10.0.0.1"].flatMap(at);
+  const v6 = { address: "::1", family: 6 };
+  const burst = Array.from({ length: 3 }, () => resolver.resolve("a"));
+  await running.pop()?.end([...all, v6]);
+  const answers = await Promise.all(burst);
+  for (const turn of [0, 1, 2])
+    answers.push(await answered("a", [...all.slice(turn), ...all.slice(0, turn), v6]));
+  assert.deepEqual(answers.map(([first]) => first?.address.at(-1)).join(""), "231231");
+  assert.ok(answers.every((one) => one.length === 4 && one.at(-1) === v6));
 });
 
 test("slow lookups take few threads, and refreshes leave some for new names", async () => {

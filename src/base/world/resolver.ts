@@ -1,9 +1,11 @@
 /**
  * Resolves host names with the system's resolver, and keeps their last addresses.
  *
- * Every request refreshes its name, so a healthy name server has the last word. A slow or failing
- * one delays only the first use of a name: after that the last addresses answer, and the lookup
- * ends in the background.
+ * Every request looks its name up and waits for the answer, so the TTL is left to the system. The
+ * last addresses answer only while the resolver fails: it has returned an error, or some lookup is
+ * overdue. A dead name server thus delays a known name once, and briefly.
+ *
+ * Successive requests get a name's addresses in rotation, so that connections spread over them.
  * @module
  */
 
@@ -16,11 +18,21 @@ import { settlesWithin } from "./waiting.ts";
 
 export type Addresses = readonly LookupAddress[];
 
-/** How long a known name waits for its refresh. Short, since a failover may include it. */
-const REFRESH_WAIT_MS = 25;
+/** Longer than a lookup across an ocean, and shorter than the system's shortest timeout. */
+const OVERDUE_MS = 750;
+/** The wait while the resolver fails. Short, since a failover may include it. */
+const RECOVERY_MS = 25;
 /** Each lookup blocks a thread of Node's pool. Daemons have as many beyond those for files. */
 const LOOKUPS_MAX = 8;
 const NAMES_MAX = 4096;
+
+type Known = {
+  readonly addresses: Addresses;
+  /** The first address of its last request. */
+  lastFirst: string | null;
+  /** Whether its last lookup has failed or was overdue. */
+  isFailing: boolean;
+};
 
 function systemLookup(host: string): Promise<Addresses> {
   return new Promise((resolve, reject) =>
@@ -30,11 +42,28 @@ function systemLookup(host: string): Promise<Addresses> {
   );
 }
 
+/**
+ * Begins after the address that came first the last time. The system's preferred family stays in
+ * front. It is sorted, since a name server that rotates its answers could cancel this rotation.
+ */
+function rotated({ addresses, lastFirst }: Known): Addresses {
+  if (lastFirst === null) return addresses;
+  const family = addresses[0]?.family;
+  const preferred = addresses.filter((one) => one.family === family);
+  preferred.sort((a, b) => (a.address < b.address ? -1 : 1));
+  return [
+    ...preferred.filter(({ address }) => address > lastFirst),
+    ...preferred.filter(({ address }) => address <= lastFirst),
+    ...addresses.filter((one) => one.family !== family),
+  ];
+}
+
 export class Resolver {
   readonly #lookUp: (host: string) => Promise<Addresses>;
-  readonly #known = new BoundedMap<string, Addresses>(NAMES_MAX);
+  readonly #known = new BoundedMap<string, Known>(NAMES_MAX);
   /** The answer to all requests for a name until its lookup ends. */
-  readonly #answers = new Map<string, Promise<Addresses>>();
+  readonly #answers = new Map<string, Promise<Known>>();
+  #overdueCount = 0;
   /** Apart, so that no caller waits behind lookups in the background. */
   readonly #threads = {
     first: new Semaphore(LOOKUPS_MAX - 2),
@@ -46,32 +75,45 @@ export class Resolver {
   }
 
   /** @throws the system's error if the name does not exist, or was never resolved */
-  resolve(host: string): Promise<Addresses> {
+  async resolve(host: string): Promise<Addresses> {
     const answer = this.#answers.get(host) ?? this.#answer(host);
     this.#answers.set(host, answer);
-    return answer;
+    const known = await answer;
+    const addresses = rotated(known);
+    known.lastFirst = addresses[0]?.address ?? null;
+    return addresses;
   }
 
-  async #answer(host: string): Promise<Addresses> {
+  async #answer(host: string): Promise<Known> {
     const last = this.#known.get(host);
     const threads = last === undefined ? this.#threads.first : this.#threads.refresh;
     const fresh = threads.run(() => this.#refresh(host)).finally(() => this.#answers.delete(host));
-    if (last === undefined || (await settlesWithin(fresh, REFRESH_WAIT_MS))) return fresh;
+    if (last === undefined) return fresh;
+    const isFailing = last.isFailing || this.#overdueCount > 0;
+    if (await settlesWithin(fresh, isFailing ? RECOVERY_MS : OVERDUE_MS)) return fresh;
     mark("resolver.lastAddresses");
     return last;
   }
 
-  async #refresh(host: string): Promise<Addresses> {
+  async #refresh(host: string): Promise<Known> {
+    const lookup = this.#lookUp(host);
+    const isOverdue = !(await settlesWithin(lookup, OVERDUE_MS));
+    const last = this.#known.get(host);
+    this.#overdueCount += Number(isOverdue);
     try {
-      const found = await this.#lookUp(host);
-      this.#known.setNewest(host, found);
-      return found;
+      const addresses = await lookup;
+      const known = { addresses, lastFirst: last?.lastFirst ?? null, isFailing: isOverdue };
+      this.#known.setNewest(host, known);
+      return known;
     } catch (error) {
       // The addresses of a deleted name may be given to another host.
-      if (codeOf(error) === "ENOTFOUND") this.#known.delete(host);
-      const last = this.#known.get(host);
-      if (last === undefined) throw error;
+      const isDeleted = codeOf(error) === "ENOTFOUND";
+      if (isDeleted) this.#known.delete(host);
+      if (isDeleted || last === undefined) throw error;
+      last.isFailing = true;
       return last;
+    } finally {
+      this.#overdueCount -= Number(isOverdue);
     }
   }
 }
