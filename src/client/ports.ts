@@ -62,7 +62,7 @@ export type LocalRange = {
   readonly lengthBytes: number;
   /** Whether the memory of a piece is used again once the caller asks for the next one. */
   readonly reusesMemory: boolean;
-  /** Whether the worker expects the file to be in memory. */
+  /** Whether the file is on a file system in memory, so that a read cannot stall. */
   readonly isInMemory?: boolean | undefined;
 };
 

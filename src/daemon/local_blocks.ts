@@ -25,7 +25,7 @@ const DEPTH_MAX = 8;
 
 type OpenBlock = { readonly file: FileHandle; readonly checksums: PageChecksums };
 
-/** Reads pages that are in memory, and computes their checksums while the CPU has them cached. */
+/** Reads pages of tmpfs, and computes their checksums while the CPU has them cached. */
 export const READ_PAGES: Task<[into: Payload, descriptor: number, start: number], Uint32Array> = {
   name: "readPages",
   run(kernel, { bytes }, descriptor, start) {

@@ -49,8 +49,6 @@ export class BlockEntry {
   protection: Protection | null = null;
   /** When the master last said that the block is not expendable. */
   neededAtMs: number | null = null;
-  /** Mark of the page cache when the block was written; undefined for blocks found at start-up. */
-  cacheMark: number | undefined = undefined;
   /** Neighbours in an `LruOrder`, and the logical time of the last use. */
   older: BlockEntry | null = null;
   newer: BlockEntry | null = null;

@@ -15,7 +15,6 @@ import { pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { DiskFile } from "./disk.ts";
-import type { CachedPages } from "./page_cache.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import { firstDamagedPage } from "./page_checksums.ts";
 
@@ -27,8 +26,8 @@ export type OpenBlock = {
   readonly checksums: PageChecksums;
   /** Where the block begins in its file. Left out: 0. */
   readonly offsetBytes?: number | undefined;
-  /** Left out: nobody knows which pages are in memory. */
-  readonly cached?: CachedPages | undefined;
+  /** Whether its file system is in memory, so that a read cannot stall. Left out: false. */
+  readonly isInMemory?: boolean;
 };
 
 /** With data threads, the longest read on the main thread. Passing it on would take as long. */
@@ -121,19 +120,12 @@ export class BlockReader {
   }
 
   async #readPages(into: Buffer, start: number): Promise<number> {
-    const { file, cached, offsetBytes = 0 } = this.#open;
-    const page = start / PAGE_BYTES;
-    const count = pageCountOf(into.length);
-    const mayBeNow = into.length <= NOW_BYTES_MAX || dataPlane().threads.length === 0;
+    const { file, isInMemory = false, offsetBytes = 0 } = this.#open;
+    const isWorthPassing = into.length > NOW_BYTES_MAX && dataPlane().threads.length > 0;
     try {
-      if (file.readNow !== undefined && mayBeNow && cached?.holds(page, count)) {
-        const got = cached.cache.read(() => file.readNow?.(into, offsetBytes + start) ?? 0);
-        cached.use(page, count, 0);
-        return got;
-      }
-      const got = await file.read(into, offsetBytes + start);
-      cached?.use(page, count, got);
-      return got;
+      if (isInMemory && !isWorthPassing && file.readNow !== undefined)
+        return file.readNow(into, offsetBytes + start);
+      return await file.read(into, offsetBytes + start);
     } catch (error) {
       if (!isRockpoolError(error, "DATA_LOSS")) throw error;
       throw await this.#damage(error.message);

@@ -438,7 +438,6 @@ export class BlockStore {
       damaged: (reason: string) => this.#quarantine(entry, reason),
       closed: async (servedBytes: number) => {
         entry.noteServed(servedBytes);
-        if (servedBytes >= entry.lengthBytes) this.#directories.noteRead(entry);
         this.#leave(entry);
         const holeBytes = pack?.holeBytes;
         await open.file.close();
@@ -454,7 +453,7 @@ export class BlockStore {
     else this.#nudge();
   }
 
-  /** Whether a read of the block will probably not wait for a device. */
+  /** Whether the block is on a file system in memory, so that a read cannot stall. */
   isInMemory(id: BlockId): boolean {
     const entry = this.#tiers.get(id);
     return entry !== undefined && this.#directories.isInMemory(entry);
@@ -712,7 +711,6 @@ export class BlockStore {
   #commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     if (!reservation.isInUfs) this.#room.noteChange();
     const entry = this.#reservations.commit(reservation, lengthBytes);
-    this.#directories.noteWritten(entry);
     this.#tellOfCaching("added", entry);
     this.#nudge();
     return entry;

@@ -17,7 +17,6 @@ import { type Disk, unlessOfDisk } from "./disk.ts";
 import { DiskStalls } from "./disk_stalls.ts";
 import { FaultWindow, UNWRITABLE, watchedDisk } from "./disk_watch.ts";
 import type { Pack } from "./packs/pack.ts";
-import { PageCache } from "./page_cache.ts";
 
 /** Where blocks lie, as the masters know it. */
 export type StoragePlace = { readonly tierAlias: string; readonly mediumType: string };
@@ -40,7 +39,8 @@ export class Directories {
   readonly #disk: Disk;
   readonly #devices: (number | undefined)[] = [];
   readonly #damaged = new Set<number>();
-  readonly #caches: readonly PageCache[];
+  /** Those on a file system in memory, such as tmpfs. */
+  readonly #inMemory = new Set<number>();
 
   /** @param onFailing called when a directory's device has failed several times */
   constructor(deps: {
@@ -59,14 +59,6 @@ export class Directories {
     this.#places = all.map(({ tierAlias, mediumType }) => ({ tierAlias, mediumType }));
     this.#faults = all.map(() => new FaultWindow(deps.clock));
     this.#disk = deps.disk;
-    this.#caches = all.map(
-      () =>
-        new PageCache(
-          deps.clock,
-          () => deps.disk.freeMemory?.() ?? 0,
-          () => deps.disk.deviceReads?.() ?? null,
-        ),
-    );
     this.#files = all.map(({ path }, index) => {
       const stalls = new DiskStalls();
       this.stalls.push(stalls);
@@ -85,9 +77,9 @@ export class Directories {
   }
 
   /** To be called before the blocks are opened. */
-  async findCached(): Promise<void> {
+  async findDevices(): Promise<void> {
     for (const [index, { root }] of this.#files.entries()) {
-      if (await this.#disk.isInMemory?.(root)) this.#caches[index]?.assumeAll();
+      if (await this.#disk.isInMemory?.(root)) this.#inMemory.add(index);
       this.#devices[index] = await this.#deviceOf(root);
     }
   }
@@ -107,11 +99,6 @@ export class Directories {
     return this.#damaged.has(index);
   }
 
-  /** Notes that a block was written, and so is in the system's page cache. */
-  noteWritten(entry: BlockEntry): void {
-    entry.cacheMark = this.#caches[entry.directory]?.pass(entry.lengthBytes);
-  }
-
   /** Null for a block that has its own file. */
   packOf(entry: BlockEntry): Pack | null {
     return this.at(entry.directory).packs.find(entry);
@@ -122,24 +109,15 @@ export class Directories {
     const open = this.packOf(entry)?.open(entry.id);
     if (!open) return null;
     const { file, checksums, offsetBytes } = open;
-    const cached = this.#caches[entry.directory]?.pagesOf(checksums.crcs.length, entry.cacheMark);
-    return { file, checksums, offsetBytes, cached };
+    return { file, checksums, offsetBytes, isInMemory: this.isInMemory(entry) };
   }
 
-  /** Notes that all of a block was read, and so is in the system's page cache. */
-  noteRead(entry: BlockEntry): void {
-    const cache = this.#caches[entry.directory];
-    const wasCached = entry.cacheMark !== undefined && cache?.holds(entry.cacheMark);
-    entry.cacheMark = cache?.pass(wasCached ? 0 : entry.lengthBytes);
+  isInMemory({ directory }: BlockEntry): boolean {
+    return this.#inMemory.has(directory);
   }
 
   /** @throws RockpoolError DATA_LOSS when its checksums are not those of the block */
-  /** Whether a block is probably in the system's page cache. */
-  isInMemory({ directory, cacheMark = -Infinity }: BlockEntry): boolean {
-    return this.#caches[directory]?.holds(cacheMark) === true;
-  }
-
-  async open({ id, directory: index, lengthBytes, cacheMark }: BlockEntry): Promise<OpenBlock> {
+  async open({ id, directory: index, lengthBytes }: BlockEntry): Promise<OpenBlock> {
     const directory = this.at(index);
     if (isPartialId(id)) {
       const { checksums } = await directory.partial(id).readTable();
@@ -152,8 +130,7 @@ export class Directories {
         `Checksums of block ${id} are for ${checksums.lengthBytes} B, it has ${lengthBytes} B`,
         "The block is read from another copy",
       );
-    const cached = this.#caches[index]?.pagesOf(checksums.crcs.length, cacheMark);
-    return { file: await directory.openData(id), checksums, cached };
+    return { file: await directory.openData(id), checksums, isInMemory: this.#inMemory.has(index) };
   }
 
   placeOf(index: number): StoragePlace {

@@ -9,7 +9,6 @@
  */
 import * as fs from "node:fs";
 import * as fsp from "node:fs/promises";
-import { freemem, totalmem } from "node:os";
 import { dirname } from "node:path";
 import { codeOf, ignoring, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
@@ -64,10 +63,6 @@ export interface Disk {
   isInMemory?(path: string): Promise<boolean>;
   /** The device of a path; null when it is missing. Left out: there is only one. */
   deviceOf?(path: string): Promise<number | null>;
-  /** Bytes of memory that the system could use to cache files. Left out: none. */
-  freeMemory?(): number;
-  /** Grows when this process reads from a device. Null or left out: it is not known. */
-  deviceReads?(): number | null;
   /** Names of the plain files in a directory, in any order. */
   files(path: string): Promise<readonly string[]>;
   makeDirectory(path: string, mode: number): Promise<void>;
@@ -341,16 +336,6 @@ export function nodeDisk(): Disk {
     freeBytes: async (path) => {
       const stats = await fsp.statfs(path).catch(() => null);
       return stats === null || stats.blocks === 0 ? Infinity : stats.bavail * stats.bsize;
-    },
-    freeMemory: () => {
-      const limitBytes = process.constrainedMemory();
-      const isLimited = limitBytes > 0 && limitBytes < totalmem();
-      const leftBytes = isLimited ? limitBytes - process.memoryUsage.rss() : Infinity;
-      return Math.max(0, Math.min(freemem(), leftBytes));
-    },
-    deviceReads() {
-      const { fsRead, fsWrite } = process.resourceUsage();
-      return fsRead + fsWrite > 0 ? fsRead : null;
     },
     deviceOf: (path) =>
       fsp.stat(path).then(

@@ -107,7 +107,6 @@ export function watchedDisk(
     lengthNow: (path) => disk.lengthNow(path),
     modifiedMsOf: (path) => watch(disk.modifiedMsOf(path)),
     freeBytes: (path) => disk.freeBytes(path),
-    freeMemory: () => disk.freeMemory?.() ?? 0,
     isInMemory: async (path) => (await disk.isInMemory?.(path)) === true,
     files: (path) => watch(disk.files(path)),
     makeDirectory: (path, mode) => write(() => disk.makeDirectory(path, mode)),

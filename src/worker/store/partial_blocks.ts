@@ -211,7 +211,6 @@ export class PartialBlocks {
     const whole = commit({ ...reservation, bytes, isExposed: users > 1 }, bytes);
     whole.isVerified = partial.isVerified;
     whole.servedBytes = partial.servedBytes;
-    whole.cacheMark = partial.cacheMark;
     if (partial.isListed) await unlist(partial);
     await removals.run([partial], () => files.retire(partial.id, 0, false));
   }

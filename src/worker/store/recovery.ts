@@ -96,7 +96,7 @@ export class Recovery {
     const { directories } = this.#parts;
     for (const [index, files] of directories.entries())
       await this.#tolerating(index, () => files.prepare());
-    await directories.findCached();
+    await directories.findDevices();
     this.#done = this.#run();
     // A failure reaches those who wait for `done`.
     void this.#done.catch(() => this.close()).then(() => this.#pauses.end());

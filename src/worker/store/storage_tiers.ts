@@ -197,7 +197,6 @@ export class StorageTiers {
     entry.isMoving = false;
     if (to === null) return;
     entry.directory = to;
-    entry.cacheMark = undefined;
     entry.uses = 0;
     entry.isExposed = false;
     entry.isGrowing = false;
