@@ -263,6 +263,7 @@ export class MountedFiles {
       case "read": {
         const handle = files.get(operation.handle);
         if (hasLostWrites(handle)) reportFailure(handle);
+        handle.file.node.hasPages ||= operation.isPaged === true;
         return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
       }
       case "write":

@@ -285,8 +285,10 @@ export class OpenFiles {
       this.#parts.kernel.dropAttributes(node.id);
     const keepsPages = node.pagesVersion === version;
     node.pagesVersion = version;
+    node.hasPages &&= keepsPages;
     const isLarge = file.status.lengthBytes >= STREAMED_BYTES_MIN;
-    const isStreamed = this.#parts.streams && isLarge && !writes;
+    // Linux drops a file's pages at each mmap of a direct descriptor, also those that others map.
+    const isStreamed = this.#parts.streams && isLarge && !writes && !node.hasPages;
     const flags =
       (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) |
       (writes ? 0 : OPEN_FLAG.NO_FLUSH) |

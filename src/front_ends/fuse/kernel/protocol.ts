@@ -82,6 +82,11 @@ export const INIT_FLAG_2 = {
 } as const;
 
 /** Flags of a WRITE. */
+export const READ_FLAG = {
+  /** The read names its program, which only direct reads do. */
+  LOCK_OWNER: 1 << 1,
+} as const;
+
 export const WRITE_FLAG = {
   /** The kernel writes changed pages back, and has guessed the descriptor. */
   CACHE: 1 << 0,

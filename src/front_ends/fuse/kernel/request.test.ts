@@ -31,7 +31,7 @@ test("decodeRequest() reads the bodies of the kernel's requests", () => {
     [`${HEADER("30", "0e")} 00800000 00000000`, { kind: "open", flags: 0x8000 }],
     [
       `${HEADER("50", "0f")} 0700000000000000 0000000000000000 00100000 00000000 0000000000000000 0080000000000000`,
-      { kind: "read", handle: 7, offsetBytes: 0, lengthBytes: 4096 },
+      { kind: "read", handle: 7, offsetBytes: 0, lengthBytes: 4096, isPaged: true },
     ],
     [
       `${HEADER("3d", "23")} 41820000 a4810000 12000000 00000000 6d61646500`,

@@ -24,6 +24,7 @@ import {
   LOCK_TYPES,
   OPCODE,
   OPEN_MODE,
+  READ_FLAG,
   RESENT_BIT,
   WRITE_FLAG,
 } from "./protocol.ts";
@@ -82,6 +83,8 @@ export type Operation =
       readonly handle: number;
       readonly offsetBytes: number;
       readonly lengthBytes: number;
+      /** For the kernel's page cache, instead of a program's own memory. */
+      readonly isPaged?: boolean;
     }
   | {
       readonly kind: "write";
@@ -293,7 +296,9 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
     }
     case OPCODE.READ: {
       const lengthBytes = body.readUInt32LE(16);
-      return { kind: "read", handle: u64(body, 0), offsetBytes: u64(body, 8), lengthBytes };
+      const isPaged = (body.readUInt32LE(20) & READ_FLAG.LOCK_OWNER) === 0;
+      const [handle, offsetBytes] = [u64(body, 0), u64(body, 8)];
+      return { kind: "read", handle, offsetBytes, lengthBytes, isPaged };
     }
     case OPCODE.WRITE: {
       const data = body.subarray(40, 40 + body.readUInt32LE(16));

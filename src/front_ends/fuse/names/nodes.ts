@@ -87,6 +87,8 @@ export class Node {
   /** The versions whose pages and whose length the kernel may have. */
   pagesVersion = "";
   lengthVersion = "";
+  /** Whether the kernel has read pages of that version into its cache. */
+  hasPages = false;
 
   constructor(id: number, inode: number, { nodeId, type }: Pick<FileStatus, "nodeId" | "type">) {
     this.id = id;
