@@ -35,6 +35,10 @@ type Bounds = { readonly status: FileStatus; readonly start: number; readonly en
 
 const isSameVersion = (a: FileStatus, b: FileStatus) => a.id === b.id && a.revision === b.revision;
 
+/** A Buffer is no stand-in for it: its `slice` does not copy. */
+const plainBytesOf = ({ buffer, byteOffset, length }: Buffer, lengthBytes = length) =>
+  new Uint8Array(buffer, byteOffset, lengthBytes);
+
 const changedMeanwhile = (path: string) =>
   new RockpoolError(
     "OUT_OF_RANGE",
@@ -106,10 +110,10 @@ export class OpenedFile {
     for await (const payload of this.payloads(range)) {
       const { length } = payload;
       if (range.reusesMemory !== true || !memory || memory.length < length)
-        memory = Buffer.allocUnsafe(length);
+        memory = Buffer.allocUnsafeSlow(length);
       copyBytes(payload.bytes, memory);
       payload.release();
-      yield memory.subarray(0, length);
+      yield plainBytesOf(memory, length);
     }
   }
 
@@ -188,7 +192,7 @@ export class OpenedFile {
     const chunks = await this.payloadsAt(0, this.lengthBytes);
     const whole = copyOf(...chunks.map(({ bytes }) => bytes));
     releaseAll(chunks);
-    return whole;
+    return plainBytesOf(whole);
   }
 
   /** @param take gets each chunk with its position in the range, and releases it */
