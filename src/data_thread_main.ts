@@ -6,6 +6,7 @@
 import { READ_PAGES } from "./daemon/local_blocks.ts";
 import { JOIN, PAGE_CRCS } from "./data_plane/data_plane.ts";
 import { HTTP_CONNECTIONS } from "./data_plane/http_threads.ts";
+import { DIALS } from "./data_plane/thread_dials.ts";
 import { serveMainThread } from "./data_plane/thread_host.ts";
 import { PING } from "./data_plane/thread_protocol.ts";
 import { WRITE_ANSWER } from "./front_ends/fuse/kernel/device.ts";
@@ -19,6 +20,7 @@ import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
 serveMainThread(
   [PING, PAGE_CRCS, JOIN, READ_PAGES, WRITE_ANSWER, SHA_256],
   [
+    DIALS,
     CLIENT_CONNECTION,
     SERVER_CONNECTIONS,
     HTTP_CONNECTIONS,

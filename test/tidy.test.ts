@@ -23,7 +23,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   conf: ["common"],
   telemetry: WORDS,
   kernels: ["common"],
-  data_plane: [...WORDS, "kernels", "tls"],
+  data_plane: [...WORDS, "conf", "kernels", "tls"],
   kv: [...WORDS, "kernels"],
   proto: ["common", "rpc"],
   raft: WORDS,

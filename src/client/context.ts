@@ -2,11 +2,13 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
+
 import type { WorkerNetAddress } from "../base/common/file_facts.ts";
 import { preferHealthy } from "../base/common/worker_faults.ts";
 import type { Semaphores } from "../base/world/concurrency.ts";
 import type { Random } from "../base/world/ports.ts";
 import { throwIfAborted } from "../base/world/waiting.ts";
+import type { MemoryShare } from "../data_plane/memory_shares.ts";
 import { Ejections } from "../network/rpc/ejections.ts";
 import type { RetryListener } from "../network/rpc/master_channel.ts";
 import type { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
@@ -16,7 +18,6 @@ import type { CallOptions, Patience } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
 import type { ChunkSize } from "./read/chunk_size.ts";
 import { addressKey, type Locality, type WorkerView } from "./workers/block_policy.ts";
-import type { ReplayMemory } from "./write/replay_memory.ts";
 
 export const DEFAULT_PATIENCE: Patience = {
   // Alluxio waits three minutes. Here a stalled reader can use other copies.
@@ -41,7 +42,7 @@ export type ClientContext = {
   readonly here: Locality;
   readonly random: Random;
   readonly patience: Patience;
-  readonly replayMemory: ReplayMemory;
+  readonly replayMemory: MemoryShare;
   /**
    * Limits whole reads of each mount, which end by themselves. Streams are not counted, since they
    * last as long as their readers like. The key of cached blocks is null.

@@ -81,7 +81,6 @@ import { type DetachedFile, HeldLease } from "./write/detached_file.ts";
 import { writeTypeWith } from "./write/encrypted_writes.ts";
 import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
 import { openForWriting } from "./write/open_for_writing.ts";
-import { ReplayMemory } from "./write/replay_memory.ts";
 import type { LeaseOptions } from "./write/small_files.ts";
 
 export type { AclEntry } from "../base/common/acl.ts";
@@ -223,7 +222,9 @@ export class FileSystem {
       patience: { ...DEFAULT_PATIENCE, ...options.patience },
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
-      replayMemory: new ReplayMemory(),
+      get replayMemory() {
+        return dataPlane().replayMemory;
+      },
       readSlots: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       chunkSize: new ChunkSize(),

@@ -18,6 +18,7 @@ import { Keeper, type KeeperEvent } from "../front_ends/csi/keeper.ts";
 import { type MountProcessEvent, MountProcesses } from "../front_ends/csi/mount_processes.ts";
 import { nodeService } from "../front_ends/csi/node.ts";
 import type { VolumeMount } from "../front_ends/csi/staged_volume.ts";
+import { METRICS_DEFINITIONS, volumeMetrics } from "../front_ends/csi/volume_metrics.ts";
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import { H2Server } from "../network/rpc/h2_server.ts";
 import { trustingAuthenticator } from "../network/rpc/sasl.ts";
@@ -26,6 +27,7 @@ import { startDaemon } from "../tools/processes/supervisor.ts";
 import { neededLogin } from "../tools/shell/core/credentials.ts";
 import { definitionOf } from "../tools/shell/hosts/fuse_commands.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
+import { serveMountMetrics } from "./metrics_port.ts";
 import { hostNameOf, mountedDirectory, userClients } from "./mount_daemon.ts";
 
 /** Programs wait this much longer when the next driver takes their mount over. */
@@ -103,7 +105,7 @@ class CsiDaemon implements Daemon {
       kind: "fuse",
       mainScript: fileURLToPath(new URL("main.js", scriptFolder)),
       confDir: configuration.get(CommonKeys.confDir),
-      definitions: [...own, ...definitions],
+      definitions: [...own, ...METRICS_DEFINITIONS, ...definitions],
       cwd: process.cwd(),
       env: { ...process.env, ...env, ROCKPOOL_SECURITY_TOKEN: token },
     } as const;
@@ -141,6 +143,11 @@ class CsiDaemon implements Daemon {
     ])
       this.#server.addService(service);
     await this.#takeCharge(socket);
+    const scrape = async () => ({
+      text: await volumeMetrics(configuration.get(CsiKeys.statePath)),
+      contentType: "text/plain; version=0.0.4; charset=utf-8",
+    });
+    await serveMountMetrics(this.#context, { scrape, json: () => telemetry.metrics.json() });
     this.#timer = setInterval(() => {
       const owner = this.#owner.running();
       if (owner === null) void this.#takeCharge(socket);

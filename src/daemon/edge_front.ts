@@ -6,6 +6,7 @@
 import { EdgeKeys } from "../base/conf/edge_keys.ts";
 import { dialTls } from "../base/conf/security_keys.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
+import { memoryFor } from "../data_plane/sizing.ts";
 import { ClusterReader, type LocalBlocks } from "../front_ends/edge/cluster_reader.ts";
 import { ForwardedCalls } from "../front_ends/edge/forwarded_calls.ts";
 import type { Crc } from "../front_ends/edge/frame.ts";
@@ -41,7 +42,7 @@ export class EdgeFront {
 
   constructor({ configuration, telemetry, world }: DaemonContext, options: FrontOptions) {
     const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
-    const memory = new MemoryBudget(configuration.get(EdgeKeys.edgeMemoryMax), {
+    const memory = new MemoryBudget(memoryFor("edge", configuration), {
       timeoutMs: Math.max(0, configuration.get(EdgeKeys.edgeAdmissionTimeout)),
       world,
     });

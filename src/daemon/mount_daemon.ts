@@ -49,6 +49,7 @@ import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../front_ends/fuse/recovery/sta
 import { type NeededLogin, neededLogin } from "../tools/shell/core/credentials.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
+import { serveMountMetrics } from "./metrics_port.ts";
 import { endHard } from "./process_end.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";
 
@@ -176,6 +177,7 @@ class MountDaemon implements Daemon {
       const mainScript = fileURLToPath(new URL("main.js", this.#context.scriptFolder));
       this.#started = this.#serve(recovery?.begin(mainScript) ?? null);
       await this.#started;
+      void this.#serveMetrics();
       return { path: this.#path, folder: this.#folder };
     } catch (error) {
       // While a keeper holds the mount, a later process may succeed.
@@ -184,6 +186,16 @@ class MountDaemon implements Daemon {
         recovery.folder.remove();
       }
       throw error;
+    }
+  }
+
+  /** The port closes with the process, so it also shows a mount that is slow to stop. */
+  async #serveMetrics(): Promise<void> {
+    const server = await serveMountMetrics(this.#context);
+    try {
+      if (server !== null) this.#recovery?.folder.noteMetricsPort(server.port);
+    } catch (error) {
+      this.#log("error", "metricsNotServed", { error });
     }
   }
 

@@ -7,9 +7,12 @@ import { S3Keys } from "../base/conf/s3_keys.ts";
 import type { OtherPages } from "../front_ends/s3/gateway.ts";
 import { answer, json } from "../front_ends/web/server.ts";
 import type { Daemon, DaemonContext } from "./daemon.ts";
+import { metricsPage } from "./metrics_port.ts";
 import { requireOwnPorts } from "./own_ports.ts";
 import { type RestService, restPorts, startRest } from "./rest_service.ts";
 import { type S3Service, startS3 } from "./s3_service.ts";
+
+const METRICS_URL = /^\/metrics\/(prometheus|json)\/$/;
 
 /** `/healthz`, which may be a bucket's name, too: requests for that are signed. */
 const HEALTH: OtherPages = {
@@ -20,6 +23,19 @@ const HEALTH: OtherPages = {
       onError: () => undefined,
     }),
 };
+
+/** The same holds for these. Their last slash keeps anonymous reads of files apart. */
+function metricsPages({ telemetry }: DaemonContext): OtherPages {
+  return {
+    isFor: ({ method, url = "", headers }) =>
+      method === "GET" && METRICS_URL.test(url) && headers.authorization === undefined,
+    answer: (incoming, response) =>
+      answer(incoming, response, {
+        handle: ({ path }) => metricsPage(path, telemetry.metrics),
+        onError: () => undefined,
+      }),
+  };
+}
 
 function together(pages: readonly OtherPages[]): OtherPages {
   return {
@@ -47,7 +63,8 @@ class S3Daemon implements Daemon {
     await requireOwnPorts([own, ...restPorts(this.#context)]);
     this.#rest = await startRest(this.#context);
     const pythonPort = this.#rest?.pythonPort;
-    const pages = together(this.#rest === null ? [HEALTH] : [HEALTH, this.#rest.pages]);
+    const ownPages = [HEALTH, metricsPages(this.#context)];
+    const pages = together(this.#rest === null ? ownPages : [...ownPages, this.#rest.pages]);
     this.#service = await startS3(this.#context, { bindHost: host, port, pages });
     return {
       s3Port: this.#service.port,

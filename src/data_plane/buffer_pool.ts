@@ -11,6 +11,7 @@ import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits
 import { mark } from "../base/common/marks.ts";
 import { copyBytes } from "../base/kernels/copy_bytes.ts";
 import { type Arena, UNIT_BYTES } from "./arena.ts";
+import { type MemoryUse, shareOf } from "./memory_shares.ts";
 import { lengthOfAll, Payload } from "./payload.ts";
 
 /** Shorter buffers come from Node's own pool, which costs less. */
@@ -60,6 +61,15 @@ export class BufferPool {
   /** Whether work that nobody waits for may take so much. */
   hasSpare(lengthBytes: number): boolean {
     return this.freeBytes - lengthBytes >= this.capacityBytes / 8;
+  }
+
+  shareOf(use: MemoryUse): number {
+    return shareOf(use, this.capacityBytes);
+  }
+
+  /** Whether read-ahead may take so much. It has the lowest priority, so all other uses count. */
+  mayReadAhead(lengthBytes: number): boolean {
+    return this.capacityBytes - this.freeBytes + lengthBytes <= this.shareOf("readAhead");
   }
 
   /** A buffer with any content, for the caller to fill. */

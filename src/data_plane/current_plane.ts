@@ -3,26 +3,32 @@
  * threads, however many clients and servers it runs.
  * @module
  */
+import type { Flavour } from "../base/kernels/block_kernel.ts";
 import { DataPlane, type DataPlaneOptions } from "./data_plane.ts";
 
 /** Enough for the library's windows, and for the bytes that its writers keep. */
 export const CLIENT_BUDGET_BYTES = 512 * 1024 * 1024;
+/** Its share for replays still holds a block of the default size. */
+const SMALL_BUDGET_BYTES = 128 * 1024 * 1024;
 
 /** The test runners set the variable, for all processes that they start. */
 export function openDataPlane(options: DataPlaneOptions): DataPlane {
   return DataPlane.open({ poisons: process.env["ROCKPOOL_POISON_BUFFERS"] === "1", ...options });
 }
 
-/** A program that uses the library may run without WebAssembly, or with `ulimit -v`. */
-function openDefault(): DataPlane {
+/** The library and the commands also run without WebAssembly, or with `ulimit -v`. */
+export function openClientPlane(
+  flavour: Flavour = "wasm",
+  budgetBytes = CLIENT_BUDGET_BYTES,
+): DataPlane {
   try {
-    return openDataPlane({ flavour: "wasm", budgetBytes: CLIENT_BUDGET_BYTES });
+    return openDataPlane({ flavour, budgetBytes });
   } catch {
-    return openDataPlane({ flavour: "js", budgetBytes: CLIENT_BUDGET_BYTES / 8 });
+    return openDataPlane({ flavour: "js", budgetBytes: Math.min(budgetBytes, SMALL_BUDGET_BYTES) });
   }
 }
 
-let open = openDefault;
+let open: () => DataPlane = openClientPlane;
 let current: DataPlane | null = null;
 
 export function dataPlane(): DataPlane {

@@ -7,16 +7,21 @@
  * thread, as it does on small hosts and in the simulator.
  * @module
  */
+import { readFile } from "node:fs/promises";
 import { PAGE_BYTES } from "../base/common/limits.ts";
 import type { BlockKernel, Flavour } from "../base/kernels/block_kernel.ts";
 import { JS_BLOCK_KERNEL } from "../base/kernels/block_kernel_js.ts";
 import { REGION_BYTES, WasmBlockKernel } from "../base/kernels/block_kernel_wasm.ts";
 import { noMemory } from "../base/kernels/checked_kernels.ts";
 import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { NODE_FEATURES } from "../base/world/node_internals.ts";
+import { probeNode } from "../base/world/node_probes.ts";
 import { Arena, arenaBytesOf, UNIT_BYTES } from "./arena.ts";
 import { BufferPool } from "./buffer_pool.ts";
 import { DataThread, type ThreadOptions } from "./data_thread.ts";
+import { MemoryShare } from "./memory_shares.ts";
 import { lengthOfAll, type Payload } from "./payload.ts";
+import { ThreadPool } from "./thread_pool.ts";
 import type { SharedMemory, Task } from "./thread_protocol.ts";
 import { PING } from "./thread_protocol.ts";
 
@@ -32,10 +37,17 @@ export type DataPlaneOptions = {
   readonly flavour: Flavour;
   /** The budget of the buffers. Only the part that is used takes memory. */
   readonly budgetBytes: number;
-  /** How many threads `startThreads` will start. Default: 0. */
+  /** How many threads it may come to have. Default: 0. */
   readonly threadCount?: number;
   /** See `ArenaLayout`. Default: false. */
   readonly poisons?: boolean;
+};
+
+export type ThreadStart = {
+  /** Lowers the number of threads for which the plane was opened. */
+  readonly countMax?: number;
+  /** Whether only the first starts at once. Default: false. */
+  readonly isOnDemand?: boolean;
 };
 
 export const PAGE_CRCS: Task<[Payload], Uint32Array> = {
@@ -58,14 +70,15 @@ export const JOIN: Task<[readonly Payload[], Payload], Uint32Array> = {
 export class DataPlane {
   readonly kernel: BlockKernel;
   readonly pool: BufferPool;
+  /** For all clients of the process. */
+  readonly replayMemory: MemoryShare;
   /** Chunks that have arrived damaged, by the host that has sent them. */
   readonly mismatches = new Map<string, number>();
   /** The names of those that limit the process. A daemon keeps this up to date. */
   saturatedThreads: readonly string[] = [];
   onMismatch: (peer: string) => void = () => {};
   readonly #shared: SharedMemory;
-  #threads: readonly DataThread[] = [];
-  #turn = 0;
+  #threadPool: ThreadPool | null = null;
   #lastTasked: DataThread | null = null;
 
   /** Joins a memory that `open` has made. */
@@ -79,6 +92,7 @@ export class DataPlane {
       ? new WasmBlockKernel(memory as WebAssembly.Memory, region)
       : JS_BLOCK_KERNEL;
     this.pool = new BufferPool(arena, layout.offsetBytes > REGION_BYTES);
+    this.replayMemory = new MemoryShare(this.pool.shareOf("replay"));
   }
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED when there is not enough memory */
@@ -92,26 +106,45 @@ export class DataPlane {
     return new DataPlane({ memory, layout: { offsetBytes, unitCount, poisons } }, 0);
   }
 
-  async startThreads(options: ThreadOptions): Promise<void> {
-    const length = this.#shared.layout.offsetBytes / REGION_BYTES - 1;
-    const start = (_: unknown, at: number) =>
-      DataThread.start({ ...this.#shared, region: 1 + at }, this.pool, options);
-    this.#threads = await Promise.all(Array.from({ length }, start));
+  async startThreads(options: ThreadOptions, start: ThreadStart = {}): Promise<void> {
+    const { countMax = Infinity, isOnDemand = false } = start;
+    const count = Math.min(countMax, this.#shared.layout.offsetBytes / REGION_BYTES - 1);
+    if (count < 1) return;
+    await probeNode(NODE_FEATURES);
+    const build = await buildOf(options.script);
+    const startOne = async (region: number) => {
+      if ((await buildOf(options.script)) !== build)
+        throw new Error("Rockpool's files have been replaced since this process started");
+      return DataThread.start({ ...this.#shared, region }, this.pool, options);
+    };
+    const { onCannotGrow = () => {} } = options;
+    this.#threadPool = new ThreadPool(await startOne(1), count, startOne, onCannotGrow);
+    if (!isOnDemand) await this.#threadPool.startAll();
   }
 
+  /** Null without data threads. */
+  get threadPool(): ThreadPool | null {
+    return this.#threadPool;
+  }
+
+  /** Those that have started. A process with data threads has at least one. */
   get threads(): readonly DataThread[] {
-    return this.#threads;
+    return this.#threadPool?.running ?? [];
+  }
+
+  /** The threads that it may come to have. */
+  get threadCountMax(): number {
+    return this.#threadPool?.countMax ?? 0;
   }
 
   /** Resolves when the threads have run all tasks that were posted so far. */
   async settled(): Promise<void> {
-    await Promise.all(this.#threads.map((thread) => thread.run(PING)));
+    await Promise.all(this.threads.map((thread) => thread.run(PING)));
   }
 
   /** The threads in turn; null when there are none. */
   nextThread(): DataThread | null {
-    const { length } = this.#threads;
-    return length === 0 ? null : (this.#threads[this.#turn++ % length] ?? null);
+    return this.#threadPool?.next() ?? null;
   }
 
   /** A thread for work on these bytes; null when the caller had better do it. */
@@ -152,6 +185,11 @@ export class DataPlane {
     this.mismatches.set(host, (this.mismatches.get(host) ?? 0) + 1);
     this.onMismatch(peer);
   }
+}
+
+/** An upgrade in place replaces the script. A thread of another build must not start. */
+async function buildOf(script: URL): Promise<string> {
+  return script.protocol === "file:" ? readFile(script, "utf8") : script.href;
 }
 
 function allocate(flavour: Flavour, lengthBytes: number): SharedMemory["memory"] {

@@ -4,13 +4,14 @@
  * @module
  */
 import type { Server, Socket } from "node:net";
+import { pauseOnConnect, readSocket } from "../base/world/node_internals.ts";
 import type { DoorOptions, ServerTls } from "../network/tls/door.ts";
 import { Door, type Standing, standingOf, withStanding } from "../network/tls/door.ts";
-import type { DataThread } from "./data_thread.ts";
 import type { Endpoint } from "./link.ts";
 import { SocketRelay } from "./socket_relay.ts";
+import { ThreadAcceptors } from "./thread_acceptors.ts";
+import type { ThreadPool } from "./thread_pool.ts";
 import type { Acceptor, Service } from "./thread_protocol.ts";
-import { PING } from "./thread_protocol.ts";
 import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
 import { ThreadSocket } from "./thread_socket.ts";
 
@@ -21,28 +22,26 @@ type Events = {
 };
 
 /** In place of `guard`, and before the server listens. */
-export async function serveOnThreads(
+export function serveOnThreads(
   server: Server,
-  threads: readonly DataThread[],
+  pool: ThreadPool,
   options: Options,
-): Promise<Pick<Door, "close">> {
+): Pick<Door, "close"> {
   // Their types differ by event.
   const listeners = server.listeners("connection") as ((socket: ThreadSocket) => void)[];
   const connected: Events["connected"] = (endpoint, remoteAddress, standing) => {
     const socket = withStanding(new ThreadSocket(endpoint, remoteAddress), standing);
     for (const listener of listeners) listener.call(server, socket);
   };
-  const remotes = threads.map((one) => one.open(HTTP_CONNECTIONS, options).listen({ connected }));
-  await Promise.all(threads.map((thread) => thread.run(PING)));
-  let turn = 0;
-  Object.assign(server, { pauseOnConnect: true });
-  server.removeAllListeners("connection").on("connection", (accepted: Socket) => {
-    const at = turn++ % threads.length;
-    threads[at]?.handOver(accepted, remotes[at] as Endpoint<Commands, Events>); // one for each
-  });
+  const acceptors = new ThreadAcceptors(pool, (thread) =>
+    thread.host(HTTP_CONNECTIONS, options).listen({ connected }),
+  );
+  pauseOnConnect(server);
+  server.removeAllListeners("connection");
+  server.on("connection", (accepted: Socket) => void acceptors.take(accepted));
   return {
     close() {
-      for (const remote of remotes) remote.send("close");
+      for (const service of acceptors.close()) service.send("close");
     },
   };
 }
@@ -53,7 +52,11 @@ export const HTTP_CONNECTIONS: Service<Options, Commands, Events> = {
     const take = (socket: Socket) => {
       const endpoint = main.link.endpoint<SocketEvents, SocketCommands>();
       main.send("connected", endpoint.opposite, socket.remoteAddress ?? "", standingOf(socket));
-      new SocketRelay(endpoint, socket);
+      new SocketRelay(endpoint, (reads) => {
+        // Bytes that were read to find out whether the connection is encrypted.
+        if (socket.readableLength > 0) reads.onRead(socket.read());
+        return readSocket(socket, reads);
+      });
     };
     const door = tls === undefined ? null : new Door({ tls, take, ...options });
     main.listen({

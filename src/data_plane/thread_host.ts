@@ -5,10 +5,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { isRockpoolError } from "../base/common/errors.ts";
 import { invariant } from "../base/common/invariant.ts";
+import { probedFeatures, receiveSockets } from "../base/world/node_internals.ts";
 import { useDataPlane } from "./current_plane.ts";
 import { DataPlane } from "./data_plane.ts";
 import { Link } from "./link.ts";
-import { receiveSockets } from "./socket_pipe.ts";
 import type {
   Service,
   Task,
@@ -29,6 +29,7 @@ export function serveMainThread(
 ): void {
   invariant(parentPort !== null, "this script runs in a worker thread");
   const setup = workerData as ThreadSetup; // from `DataThread.start`
+  for (const [feature, works] of setup.probedFeatures) probedFeatures.set(feature, works);
   const plane = new DataPlane(setup, setup.region);
   useDataPlane(() => plane);
   const link = new Link(parentPort, plane.pool, "thread");
@@ -45,6 +46,7 @@ export function serveMainThread(
       }
     },
   });
+  if (setup.socketPipe === null) return;
   receiveSockets(setup.socketPipe, (socket, target) => {
     const accept = link.handlers.get(target)?.["accept"];
     if (accept === undefined) socket.destroy();

@@ -6,6 +6,7 @@
 import type { Socket } from "node:net";
 import type { RockpoolError } from "../base/common/errors.ts";
 import type { BlockKernel } from "../base/kernels/block_kernel.ts";
+import type { NodeFeature } from "../base/world/node_internals.ts";
 import type { ArenaLayout } from "./arena.ts";
 import type { Endpoint } from "./link.ts";
 
@@ -34,8 +35,9 @@ export type SharedMemory = {
 export type ThreadSetup = SharedMemory & {
   /** Its region of the kernel's memory. The main thread has the first. */
   readonly region: number;
-  /** The descriptor on which it receives sockets. */
-  readonly socketPipe: number;
+  /** The descriptor on which it receives sockets; null when Node cannot pass them. */
+  readonly socketPipe: number | null;
+  readonly probedFeatures: ReadonlyMap<NodeFeature, boolean>;
 };
 
 export type ThreadCommands = {

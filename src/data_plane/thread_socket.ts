@@ -1,32 +1,30 @@
 /**
  * A connection that lies on a data thread, as a socket for Node's HTTP client and server. The
  * thread does the system calls and TLS. Bytes of the buffer pool pass by reference, and others as
- * copies. socket_relay.ts is the other side.
+ * copies. As on any socket, a write is done once the kernel has its bytes. socket_relay.ts is the
+ * other side.
  * @module
  */
 import { Duplex } from "node:stream";
-import { CHUNK_BYTES } from "../base/common/limits.ts";
+import { copyOf } from "../base/kernels/copy_bytes.ts";
 import { dataPlane } from "./current_plane.ts";
 import type { Endpoint } from "./link.ts";
 import { lengthOfAll, Payload, releaseAll } from "./payload.ts";
 
-/** A writer waits while so much has yet to be sent. */
-const UNSENT_BYTES_MAX = 2 * CHUNK_BYTES;
-
 export type SocketCommands = {
   /** Asks for one `data`. */
   read(): void;
+  /** One at a time. It is answered by `written`. */
   write(pieces: readonly (Uint8Array | Payload)[]): void;
   end(): void;
-  /** @param drains whether bytes that count as written are still sent, as a kernel would */
-  destroy(drains: boolean): void;
+  destroy(): void;
   setTimeout(timeoutMs: number): void;
 };
 
 export type SocketEvents = {
   connected(): void;
-  data(bytes: Buffer): void;
-  written(lengthBytes: number): void;
+  data(pieces: readonly Payload[]): void;
+  written(): void;
   finished(): void;
   ended(): void;
   timeout(): void;
@@ -41,8 +39,7 @@ export class ThreadSocket extends Duplex {
   timeout = 0;
   readonly #thread: Endpoint<SocketCommands, SocketEvents>;
   #isReading = false;
-  #unsentBytes = 0;
-  #onWritable: (() => void) | null = null;
+  #onWritten: (() => void) | null = null;
   #onFinished: (() => void) | null = null;
 
   /** @param remoteAddress left out: the connection is being made */
@@ -56,8 +53,8 @@ export class ThreadSocket extends Duplex {
         this.connecting = false;
         this.emit("connect");
       },
-      data: (bytes) => this.#receive(bytes),
-      written: (lengthBytes) => this.#noteSent(lengthBytes),
+      data: (pieces) => this.#receive(copyOf(...pieces.map(({ bytes }) => bytes))),
+      written: () => this.#written(),
       finished: () => this.#onFinished?.(),
       ended: () => this.push(null),
       timeout: () => this.emit("timeout"),
@@ -83,16 +80,13 @@ export class ThreadSocket extends Duplex {
     this.#thread.send("write", pieces);
     releaseAll(pieces.filter((piece) => piece instanceof Payload));
     this.bytesWritten += lengthOfAll(pieces);
-    this.#onWritable = done;
-    this.#noteSent(-lengthOfAll(pieces));
+    this.#onWritten = done;
   }
 
-  #noteSent(lengthBytes: number): void {
-    this.#unsentBytes -= lengthBytes;
-    const done = this.#onWritable;
-    if (done === null || this.#unsentBytes > UNSENT_BYTES_MAX) return;
-    this.#onWritable = null;
-    done();
+  #written(): void {
+    const done = this.#onWritten;
+    this.#onWritten = null;
+    done?.();
   }
 
   override _final(done: () => void): void {
@@ -101,9 +95,9 @@ export class ThreadSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#thread.send("destroy", this.remoteAddress !== undefined);
+    this.#thread.send("destroy");
     this.#thread.close();
-    this.#noteSent(Infinity);
+    this.#written();
     done(error);
   }
 

@@ -9,6 +9,7 @@
  */
 import type { OnReadOpts, Socket } from "node:net";
 import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { nodeCan, onreadOf } from "../base/world/node_internals.ts";
 import { Payload } from "../data_plane/payload.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
@@ -73,16 +74,15 @@ export class SocketConnection implements LeanConnection {
   #exchange: Exchange | null = null;
 
   constructor(connect: (onread: OnReadOpts) => Socket) {
-    this.#socket = connect({
-      buffer: () => {
-        const exchange = this.#exchange;
-        return exchange?.headBytes === null ? exchange.into.subarray(exchange.count) : SCRATCH;
-      },
-      callback: (count) => {
-        if (this.#exchange === null || !this.#receive(this.#exchange, count)) this.close();
-        return true;
-      },
-    });
+    const next = () => {
+      const exchange = this.#exchange;
+      const isInPlace = exchange?.headBytes === null && nodeCan("sharedReads");
+      return isInPlace ? Payload.of(exchange.into).bytes.subarray(exchange.count) : SCRATCH;
+    };
+    const onRead = (bytes: Buffer) => {
+      if (this.#exchange === null || !this.#receive(this.#exchange, bytes)) this.close();
+    };
+    this.#socket = connect(onreadOf({ buffer: SCRATCH, next, onRead }));
     for (const event of ["error", "end", "close", "timeout"]) this.#socket.on(event, this.close);
   }
 
@@ -124,9 +124,10 @@ export class SocketConnection implements LeanConnection {
   }
 
   /** @returns whether the connection stays open */
-  #receive(exchange: Exchange, count: number): boolean {
-    if (exchange.headBytes === null) exchange.count += count;
-    else if (!receiveHead(exchange, exchange.headBytes, SCRATCH.subarray(0, count))) return false;
+  #receive(exchange: Exchange, bytes: Buffer): boolean {
+    const { headBytes } = exchange;
+    if (!(headBytes ? receiveHead(exchange, headBytes, bytes) : receiveBody(exchange, bytes)))
+      return false;
     if (exchange.headBytes !== null || exchange.count < exchange.into.length) return true;
     this.#socket.unref().setTimeout(IDLE_MS);
     this.#finish();
@@ -150,10 +151,18 @@ function receiveHead(exchange: Exchange, earlier: Buffer, more: Buffer): boolean
   }
   exchange.head = parseHead(bytes.toString("latin1", 0, end));
   const body = bytes.subarray(end + HEAD_END.length);
-  if (!isExpected(exchange.head, exchange) || body.length > exchange.into.length) return false;
-  copyBytes(body, Payload.of(exchange.into).bytes);
+  if (!isExpected(exchange.head, exchange)) return false;
   exchange.headBytes = null;
-  exchange.count = body.length;
+  return receiveBody(exchange, body);
+}
+
+/** @returns false when there are more bytes than expected */
+function receiveBody(exchange: Exchange, bytes: Buffer): boolean {
+  const { into, count } = exchange;
+  if (count + bytes.length > into.length) return false;
+  const isInPlace = bytes.buffer === into.buffer && bytes.byteOffset === into.byteOffset + count;
+  if (!isInPlace) copyBytes(bytes, Payload.of(into).bytes, count);
+  exchange.count += bytes.length;
   return true;
 }
 

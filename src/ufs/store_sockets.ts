@@ -9,17 +9,15 @@ import {
   rootCertificates,
   type SecureContext,
 } from "node:tls";
-import { dialSocket } from "../base/world/dialer.ts";
+import { type DialTarget, dialSocket, withBackoff } from "../base/world/dialer.ts";
+import { onreadOf } from "../base/world/node_internals.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { SocketRelay } from "../data_plane/socket_relay.ts";
 import type { Service } from "../data_plane/thread_protocol.ts";
 import type { SocketCommands, SocketEvents } from "../data_plane/thread_socket.ts";
 import { ThreadSocket } from "../data_plane/thread_socket.ts";
 
-export type StoreAddress = {
-  readonly host: string;
-  readonly port: number;
-  readonly timeoutMs: number;
+export type StoreAddress = DialTarget & {
   /** Null for a plain connection. */
   readonly tls: { readonly servername: string; readonly extraCas: readonly string[] } | null;
 };
@@ -36,7 +34,7 @@ export function trusting(extraCas: readonly string[]): { readonly secureContext?
   return { secureContext };
 }
 
-export function dialStore({ tls, ...target }: StoreAddress, onread?: OnReadOpts): Socket {
+export function dialStore({ tls, ...target }: StoreAddress, onread: OnReadOpts): Socket {
   return dialSocket(target, (dialed) => {
     const options = { ...dialed, onread };
     if (tls === null) return connect(options);
@@ -48,11 +46,12 @@ export function dialStore({ tls, ...target }: StoreAddress, onread?: OnReadOpts)
 export function connectOnThread(address: StoreAddress): Socket | null {
   const thread = dataPlane().nextThread();
   if (thread === null) return null;
-  const socket = new ThreadSocket(thread.open(STORE_CONNECTION, address));
+  const socket = new ThreadSocket(thread.open(STORE_CONNECTION, withBackoff(address)));
   return socket as unknown as Socket; // it has all that Node's HTTP client uses
 }
 
 export const STORE_CONNECTION: Service<StoreAddress, SocketCommands, SocketEvents> = {
   name: "storeConnection",
-  start: (main, address) => void new SocketRelay(main, dialStore(address)),
+  start: (main, address) =>
+    void new SocketRelay(main, (reads) => dialStore(address, onreadOf(reads))),
 };

@@ -5,9 +5,11 @@
  * @module
  */
 import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { withBackoff } from "../base/world/dialer.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Endpoint } from "../data_plane/link.ts";
 import { Payload, releaseAll } from "../data_plane/payload.ts";
+import type { ThreadSlot } from "../data_plane/thread_pool.ts";
 import type { Service } from "../data_plane/thread_protocol.ts";
 import {
   type Bodies,
@@ -31,20 +33,27 @@ type Events = {
 
 export class ThreadConnection implements LeanConnection {
   isOpen = true;
-  readonly #thread: Endpoint<Commands, Events>;
+  /** Null while its thread starts. */
+  #thread: Endpoint<Commands, Events> | null = null;
+  readonly #opened: Promise<void>;
   #running: { readonly into: Uint8Array; resolve(answer: LeanAnswer): void } | null = null;
 
-  constructor(thread: Endpoint<Commands, Events>) {
-    this.#thread = thread.listen({
-      answered: (answer, body, isOpen) => this.#finish(answer, body, isOpen),
-      closed: () => {
-        thread.close();
-        this.#finish({ head: null, count: 0 }, null, false);
-      },
+  constructor(slot: ThreadSlot, address: StoreAddress) {
+    this.#opened = slot.thread.then((thread) => {
+      if (!this.isOpen) return;
+      this.#thread = thread.open(LEAN_CONNECTION, withBackoff(address)).listen({
+        answered: (answer, body, isOpen) => this.#finish(answer, body, isOpen),
+        closed: () => {
+          this.#thread?.close();
+          this.#finish({ head: null, count: 0 }, null, false);
+        },
+      });
     });
   }
 
-  run(call: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
+  async run(call: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
+    if (this.#thread === null) await this.#opened;
+    if (this.#thread === null || !this.isOpen) return { head: null, count: 0 };
     const { pool } = dataPlane();
     const shared = pieces.map((piece) => pool.share(piece) ?? Payload.of(piece));
     using target = pool.share(into);
@@ -58,7 +67,7 @@ export class ThreadConnection implements LeanConnection {
   /** The call ends only with the thread's answer, since that may still write its memory. */
   close(): void {
     this.isOpen = false;
-    this.#thread.send("close");
+    this.#thread?.send("close");
   }
 
   #finish(answer: LeanAnswer, body: Uint8Array | null, isOpen: boolean): void {

@@ -628,7 +628,7 @@ async function openServer(options: WorkerOptions, deps: WorkerDeps): Promise<Rpc
     messageBytesMax: MESSAGE_BYTES_MAX,
     windowBytes: Math.max(windowBytes, 2 * CHUNK_BYTES),
     keepalive: CLIENT_KEEPALIVE,
-    threads: dataPlane().threads,
+    threads: dataPlane().threadPool,
     tls,
     onEvent,
     ...(onCallEnd === undefined ? {} : { onCallEnd }),

@@ -164,11 +164,11 @@ export const CommonKeys = {
   }),
   dataThreads: unsetKeySpec("rockpool.data.threads", integer({ min: 0, max: 64 }), {
     scope: "ALL",
-    doc: "Threads that move bytes in each worker, mount and S3 gateway; unset: half of the cores, at most 16, and none below 4 cores or 1 GiB",
+    doc: "Threads that move bytes in each worker, mount and S3 gateway. Unset: they start on demand, up to half of the cores, at most 16 and one for each 32 MiB of the budget, and none below 4 cores or 1 GiB",
   }),
   bufferMemory: unsetKeySpec("rockpool.data.memory", BUFFER_MEMORY, {
     scope: "ALL",
-    doc: "Budget of a process for the bytes that it moves, at most about 2 GiB; unset: 512 MiB, 64 MiB for each data thread, and a worker's `rockpool.worker.fetch.memory`",
+    doc: "Budget of a process for the bytes that it moves, at most about 2 GiB. Unset: 512 MiB and 32 for each data thread; for a master or worker 640 and 160; at most half of the host or container",
   }),
   rpcServer: keySpec("rockpool.rpc.server", oneOf(["h2", "grpc-js"]), "h2", {
     scope: "SERVER",

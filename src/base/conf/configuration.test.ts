@@ -148,7 +148,7 @@ test("isKnownName() knows every key, every alias and every name of Alluxio", () 
 });
 
 test("names without a table have Alluxio's default, and are said to be without effect when set", () => {
-  const configuration = site({ "alluxio.fuse.web.port": "1", "alluxio.user.app.id": "x" });
+  const configuration = site({ "alluxio.fuse.fs.name": "a", "alluxio.user.app.id": "x" });
   assert.equal(configuration.text("alluxio.master.ttl.checker.interval"), "1hour");
   assert.equal(configuration.text("alluxio.user.logs.dir"), "/opt/alluxio/logs/user");
   assert.equal(
@@ -157,7 +157,7 @@ test("names without a table have Alluxio's default, and are said to be without e
   );
   assert.equal(configuration.text("alluxio.fuse.web.hostname"), null);
   assert.deepEqual(namesWithoutEffect(configuration), [
-    "alluxio.fuse.web.port",
+    "alluxio.fuse.fs.name",
     "alluxio.user.app.id",
   ]);
   assert.deepEqual(configuration.warnings, []);

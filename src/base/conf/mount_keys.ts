@@ -10,6 +10,7 @@ import {
   keySpec,
   LIST,
   LOCATION,
+  PORT,
   STRING,
 } from "./key_spec.ts";
 
@@ -29,6 +30,18 @@ export const MountKeys = {
   options: keySpec("alluxio.fuse.mount.options", LIST, "attr_timeout=600,entry_timeout=600", {
     scope: "CLIENT",
     doc: "With `ro` among these options, a mount only reads. The others have no effect",
+  }),
+  webEnabled: keySpec("alluxio.fuse.web.enabled", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "A mount serves its metrics over HTTP. The driver for Kubernetes serves those of all its mounts",
+  }),
+  webBindHost: keySpec("alluxio.fuse.web.bind.host", STRING, "0.0.0.0", {
+    scope: "CLIENT",
+    doc: "The address on which a mount serves its metrics",
+  }),
+  webPort: keySpec("alluxio.fuse.web.port", PORT, "49999", {
+    scope: "CLIENT",
+    doc: "The port of a mount's metrics; 0: any free one, which its log names",
   }),
   metadataTime: keySpec("rockpool.mount.metadata.cache.time", DURATION, "1s", {
     scope: "CLIENT",

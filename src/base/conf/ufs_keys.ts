@@ -108,7 +108,7 @@ export const UfsKeys = {
   }),
   uploadMemory: keySpec("rockpool.underfs.object.upload.memory", DATASIZE, "128MB", {
     scope: "SERVER",
-    doc: "Memory of a process for parts that are sent to object stores in parallel, beside one part for each file that is being written",
+    doc: "Memory of a process for parts that are sent to object stores in parallel, beside one part for each file that is being written. Unless set: a fifth of `rockpool.data.memory`",
   }),
   s3DefaultMode: keySpec(`${S3}.default.mode`, MODE, "0700", {
     scope: "SERVER",

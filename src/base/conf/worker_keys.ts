@@ -93,7 +93,7 @@ export const WorkerKeys = {
   ),
   fetchMemory: keySpec("rockpool.worker.fetch.memory", BUFFER_MEMORY, "256MB", {
     scope: "WORKER",
-    doc: "Memory for all ranges that are being read from peers and under stores; half of it may be read-ahead. Unless it is set, it grows to 128 MiB for each data thread, at most 1 GiB, an eighth of the memory and half of `rockpool.data.memory`",
+    doc: "Memory for all ranges that are being read from peers and under stores; half of it may be read-ahead. Unless set: two fifths of `rockpool.data.memory`",
   }),
   fetchConcurrency: keySpec(
     "rockpool.worker.fetch.concurrency",

@@ -77,7 +77,7 @@ export function noMemory(arenaBytes: number, cause: unknown): RockpoolError {
   return new RockpoolError(
     "RESOURCE_EXHAUSTED",
     `Cannot allocate ${arenaBytes} bytes of kernel memory`,
-    "Give the process more memory",
+    "Give the process more memory (ulimit -d, ulimit -v), or lower rockpool.data.memory. WebAssembly reserves 10 GiB of addresses, and rockpool.core=js does not",
     { cause },
   );
 }

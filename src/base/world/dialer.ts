@@ -20,6 +20,8 @@ export type DialTarget = {
   readonly timeoutMs: number;
   /** Replaces only the lookup, so that a certificate is still checked against the name. */
   readonly address?: string | undefined;
+  /** Multiplies the timeouts. Left out: the backoff that this thread knows. See `withBackoff`. */
+  readonly backoffFactor?: number | undefined;
 };
 
 /** Options for `connect` of node:net and node:tls. */
@@ -46,10 +48,45 @@ const SERVERS_MAX = 4096;
 /** By how much a server's timeouts are multiplied, and until when. */
 type Backoff = { readonly factor: number; readonly untilMs: number };
 
-const shared = perProcess(() => ({
-  resolver: new Resolver(),
-  backoffs: new BoundedMap<string, Backoff>(SERVERS_MAX),
-}));
+/** The names and backoffs of a process. Data threads use those of the main thread. */
+export type DialState = {
+  resolve(host: string): Promise<Addresses>;
+  /** @param factor 1 ends the backoff */
+  backOff(server: string, factor: number, forMs: number): void;
+};
+
+const shared = perProcess(() => {
+  const resolver = new Resolver();
+  const backoffs = new BoundedMap<string, Backoff>(SERVERS_MAX);
+  const state: DialState = {
+    resolve: (host) => resolver.resolve(host),
+    backOff(server, factor, forMs) {
+      if (factor === 1) backoffs.delete(server);
+      else backoffs.setNewest(server, { factor, untilMs: performance.now() + forMs });
+    },
+  };
+  return { backoffs, state };
+});
+
+export const dialState = (): DialState => shared().state;
+
+export function useDialState(state: DialState): void {
+  shared().state = state;
+}
+
+type Server = Pick<DialTarget, "host" | "port">;
+
+const keyOf = ({ host, port }: Server) => `${host} ${port}`;
+
+function backoffFactorOf(server: Server): number {
+  const backoff = shared().backoffs.get(keyOf(server));
+  return backoff && performance.now() < backoff.untilMs ? backoff.factor : 1;
+}
+
+/** For a target that another thread will dial. */
+export function withBackoff<T extends Server>(target: T): T {
+  return { ...target, backoffFactor: backoffFactorOf(target) };
+}
 
 export class DialTimeout extends Error {
   override readonly name = "DialTimeout";
@@ -71,9 +108,8 @@ export class Dial {
     const { host, port } = target;
     this.#target = target;
     this.#onTimeout = onTimeout;
-    this.#server = `${host} ${port}`;
-    const backoff = shared().backoffs.get(this.#server);
-    this.#factor = backoff && performance.now() < backoff.untilMs ? backoff.factor : 1;
+    this.#server = keyOf(target);
+    this.#factor = target.backoffFactor ?? backoffFactorOf(target);
     this.options = {
       ...{ host, port, lookup: this.#lookup, autoSelectFamily: true },
       autoSelectFamilyAttemptTimeout: this.#factor * ADDRESS_TIMEOUT_MS,
@@ -84,8 +120,7 @@ export class Dial {
   succeed(): void {
     if (!this.#end()) return;
     const wasSlow = performance.now() - this.#startedMs > ADDRESS_TIMEOUT_MS;
-    if (this.#factor > 1 && wasSlow) this.#backOff(this.#factor, Number.POSITIVE_INFINITY);
-    else shared().backoffs.delete(this.#server);
+    dialState().backOff(this.#server, wasSlow ? this.#factor : 1, Number.POSITIVE_INFINITY);
   }
 
   /** Does nothing once the attempt has ended. */
@@ -93,7 +128,7 @@ export class Dial {
     if (!this.#end()) return;
     const causes: readonly unknown[] = error instanceof AggregateError ? error.errors : [error];
     if (causes.some((cause) => codeOf(cause) === "ETIMEDOUT"))
-      this.#backOff(Math.min(FACTOR_MAX, 2 * this.#factor), PROMPT_RETRY_MS);
+      dialState().backOff(this.#server, Math.min(FACTOR_MAX, 2 * this.#factor), PROMPT_RETRY_MS);
   }
 
   /** @returns false if it had ended before */
@@ -104,15 +139,11 @@ export class Dial {
     return true;
   }
 
-  #backOff(factor: number, forMs: number): void {
-    shared().backoffs.setNewest(this.#server, { factor, untilMs: performance.now() + forMs });
-  }
-
   readonly #lookup: LookupFunction = (host, { all }, answer) => {
     const { address } = this.#target;
     const found: Promise<Addresses> =
       address === undefined
-        ? shared().resolver.resolve(host)
+        ? dialState().resolve(host)
         : Promise.resolve([{ address, family: isIP(address) }]);
     found.then(
       (addresses) => {

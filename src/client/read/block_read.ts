@@ -14,6 +14,7 @@
 
 import { isRockpoolError, RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
+import { READ_WINDOW_BYTES } from "../../base/common/limits.ts";
 import { mark } from "../../base/common/marks.ts";
 import { orNull } from "../../base/common/or_null.ts";
 import { byOwnership } from "../../base/common/placement.ts";
@@ -48,7 +49,7 @@ const CHUNK_BYTES = 1024 * 1024;
  */
 const SENDING_AHEAD_MAX = 24;
 /** Blocks that are opened ahead leave the other windows to blocks that are being read. */
-const STARTING_EARLY_MAX = 16;
+const STARTING_EARLY_SHARE = 2 / 3;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */
 const LOCAL_BYTES_MIN = 1024 * 1024;
 /** Pauses between two rounds over all workers. The pause doubles up to the maximum. */
@@ -87,6 +88,12 @@ type OpenedSource = Source & { readonly isFromDisk: boolean };
 
 const keyOf = ({ address }: ReadSource) => addressKey(address);
 const isRelay = ({ routing, isHolder }: Source) => routing === Routing.COPY && !isHolder;
+
+/** The streams that may send ahead. A small memory budget allows fewer. */
+function windowCount(): number {
+  const fitCount = Math.floor(dataPlane().pool.shareOf("readAhead") / READ_WINDOW_BYTES);
+  return Math.max(1, Math.min(SENDING_AHEAD_MAX, fitCount));
+}
 
 type BlockReadOptions = {
   readonly readType: ReadType;
@@ -182,13 +189,13 @@ export class BlockReader {
   get gainsByOwnThread(): boolean {
     const { sendingAhead, here, localBlocks } = this.#context;
     const isOnDisk = this.#locations.some(({ address }) => isLocal(address, here));
-    return sendingAhead.size < dataPlane().threads.length && !(isOnDisk && localBlocks);
+    return sendingAhead.size < dataPlane().threadCountMax && !(isOnDisk && localBlocks);
   }
 
   /** Takes a window for a `read` that begins now, and then pauses. False if they are scarce. */
   reserveWindow(): boolean {
     const { sendingAhead } = this.#context;
-    if (sendingAhead.size < STARTING_EARLY_MAX) sendingAhead.add(this);
+    if (sendingAhead.size < STARTING_EARLY_SHARE * windowCount()) sendingAhead.add(this);
     return sendingAhead.has(this);
   }
 
@@ -299,7 +306,7 @@ export class BlockReader {
   #maySendAhead(): boolean {
     const { sendingAhead } = this.#context;
     if (!this.#options.mayPause) return true;
-    if (sendingAhead.size < SENDING_AHEAD_MAX) sendingAhead.add(this);
+    if (sendingAhead.size < windowCount()) sendingAhead.add(this);
     return sendingAhead.has(this);
   }
 

@@ -22,10 +22,20 @@ export class BufferedChunks {
     this.#source = source;
   }
 
-  /** Reads one chunk, and keeps up to so many bytes while the buffer pool has room. */
-  readAhead(bytesMax: number): void {
-    this.#bytesMax = bytesMax;
+  /** An estimate, since the last chunk may still be on its way. */
+  get bufferedBytes(): number {
+    return this.#ahead.length * this.#chunkBytes;
+  }
+
+  /** Reads one chunk. */
+  begin(): void {
     this.#request();
+  }
+
+  /** From now on keeps up to so many bytes, while the buffer pool allows. */
+  keepUpTo(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
+    this.#topUp();
   }
 
   next(): Promise<IteratorResult<Payload, void>> {
@@ -47,8 +57,8 @@ export class BufferedChunks {
   }
 
   #topUp(): void {
-    const isWanted = !this.#isPending && this.#ahead.length * this.#chunkBytes < this.#bytesMax;
-    if (isWanted && dataPlane().pool.hasSpare(this.#chunkBytes)) this.#request();
+    const isWanted = !this.#isPending && this.bufferedBytes < this.#bytesMax;
+    if (isWanted && dataPlane().pool.mayReadAhead(this.#chunkBytes)) this.#request();
   }
 
   close(): void {

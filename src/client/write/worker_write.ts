@@ -7,7 +7,7 @@
  * commit. A silent worker is left in the same way, if the bytes are kept and another worker can
  * take them. Otherwise the write waits for it.
  *
- * Memory: a chunk in flight, REPLAY_FREE_BYTES, and a share of the client's {@link ReplayMemory}.
+ * Memory: a chunk in flight, REPLAY_FREE_BYTES, and a part of the process's replay memory.
  * @module
  */
 

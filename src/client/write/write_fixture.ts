@@ -6,11 +6,11 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
+import { MemoryShare } from "../../data_plane/memory_shares.ts";
 import { WorkerLiveness } from "../../network/rpc/worker_liveness.ts";
 import type { ClientContext } from "../context.ts";
 import { addressKey } from "../workers/block_policy.ts";
 import { Chunk } from "./chunk_memory.ts";
-import { ReplayMemory } from "./replay_memory.ts";
 
 /** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
 export function streamTo(isLost: boolean) {
@@ -41,7 +41,11 @@ export function contextWith(
     address: { host, containerHost: "", dataPort, tiers: [] },
   }));
   return {
-    ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
+    ...{
+      replayMemory: new MemoryShare(256 * CHUNK_BYTES),
+      here: new Set(),
+      random: { uint32: () => 0 },
+    },
     patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
     workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
     liveness: new WorkerLiveness(addressKey, async () => {}),

@@ -144,6 +144,7 @@ class MasterDaemon implements Daemon {
     const temporaries = new TemporaryFiles(join(notesFolder, TEMPORARIES_FOLDER));
     this.#temporaries = temporaries;
     const stores = UnderStores.of(configuration, temporaries, "master", disks);
+    stores.onModeChange = (change) => telemetry.logger.log("info", "ufs", "modeChanged", change);
     const { place, isFresh, owner } = await journalPlace(this.#context);
     const backup = new FirstBackup(this.#context, stores);
     if (isFresh) await requireSoundBackup(this.#context, backup);

@@ -22,6 +22,7 @@ import { storageTiers } from "../../base/conf/storage_tiers.ts";
 import { UserKeys } from "../../base/conf/user_keys.ts";
 import { TIER_KEYS, WorkerKeys } from "../../base/conf/worker_keys.ts";
 import { makeFolder } from "../../base/world/folders.ts";
+import { memoryFor } from "../../data_plane/sizing.ts";
 import type { WebServer } from "../../front_ends/web/server.ts";
 import type { RpcServerEvent } from "../../network/rpc/call_runner.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
@@ -51,7 +52,6 @@ import {
   processUser,
   warnOfLoopback,
 } from "../daemon.ts";
-import { fetchMemoryOf } from "../data_plane.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { requireOwnPorts } from "../own_ports.ts";
 import { type S3Service, startWorkerS3, workerS3Ports } from "../s3_service.ts";
@@ -112,7 +112,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
       .map((value) => ({ name: "node", value })),
     storage: storageOptions(configuration),
     fetch: {
-      memoryBytes: fetchMemoryOf(configuration),
+      memoryBytes: memoryFor("fetch", configuration),
       concurrency: configuration.get(WorkerKeys.fetchConcurrency),
       fillsBlocks: configuration.get(WorkerKeys.fillsBlocks),
       prefetchesFiles: configuration.get(WorkerKeys.prefetchesFiles),
@@ -222,6 +222,7 @@ class WorkerDaemon implements Daemon {
       forget: (key) => this.#temporaries?.forget(key),
     };
     const stores = UnderStores.of(configuration, notes, "worker", disks);
+    stores.onModeChange = (change) => telemetry.logger.log("info", "ufs", "modeChanged", change);
     const meters = new StoreMeters(
       world.clock,
       (uri, properties) => stores.at(uri, properties),

@@ -13,6 +13,7 @@ import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { Semaphores } from "../../base/world/concurrency.ts";
 import { onHangUp } from "../../base/world/hang_up.ts";
 import { HeaderCache } from "../../base/world/header_cache.ts";
+import { nodeCan } from "../../base/world/node_internals.ts";
 import { settlesWithin } from "../../base/world/waiting.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { UserClients } from "../../client/user_clients.ts";
@@ -187,10 +188,10 @@ export class S3Gateway {
   /** @returns the port. @throws RockpoolError UNAVAILABLE when it is taken */
   async listen(): Promise<number> {
     const { bindHost, port, tls } = this.#options;
-    const { threads } = dataPlane();
+    const { threadPool } = dataPlane();
     const protocols = ["http/1.1"];
-    if (threads.length > 0)
-      this.#door = await serveOnThreads(this.#server, threads, { tls, protocols });
+    if (threadPool !== null && nodeCan("passSockets"))
+      this.#door = serveOnThreads(this.#server, threadPool, { tls, protocols });
     else if (tls !== undefined) this.#door = guard(this.#server, { tls, protocols });
     return new Promise((resolve, reject) => {
       this.#server.once("error", (error) =>

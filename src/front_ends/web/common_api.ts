@@ -102,7 +102,10 @@ export function leaderReply(leader: Leader | null): WebReply {
   return { ...json(body, leader === null ? 503 : 200), headers: READABLE_BY_ALL };
 }
 
-async function metricsReply(path: string, { metrics }: CommonSource): Promise<WebReply | null> {
+export async function metricsReply(
+  path: string,
+  metrics: Pick<CommonSource["metrics"], "scrape" | "json">,
+): Promise<WebReply | null> {
   switch (path) {
     case "/metrics/prometheus":
     case "/metrics/json":
@@ -263,6 +266,6 @@ export async function commonReply(
     case `${api}raw_configuration`:
       return apiJson(rawConfiguration(source));
     default:
-      return staticReply(request, source) ?? (await metricsReply(path, source));
+      return staticReply(request, source) ?? (await metricsReply(path, source.metrics));
   }
 }

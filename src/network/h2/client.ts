@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Dial } from "../../base/world/dialer.ts";
+import { probeNode } from "../../base/world/node_probes.ts";
 import { openSocket } from "../tls/dial.ts";
 import type { Http2Connection } from "./connection.ts";
 import { LONG_FRAME_BYTES } from "./output.ts";
@@ -18,6 +19,8 @@ export type ClientOptions = {
   readonly tls?: string | undefined;
   /** Time limit until the server has sent its settings. */
   readonly timeoutMs: number;
+  /** See `DialTarget`. */
+  readonly backoffFactor?: number | undefined;
   /** Window for the data of one stream. */
   readonly windowBytes?: number | undefined;
   /** Silence before a PING is sent, and then until the server counts as gone. */
@@ -118,10 +121,15 @@ export class Http2Client {
  * Resolves when the server has sent its settings.
  * @throws DialTimeout, or the system's error
  */
-export function connectHttp2(options: ClientOptions): Promise<Http2Client> {
-  const { host, port, tls, timeoutMs } = options;
+export async function connectHttp2(options: ClientOptions): Promise<Http2Client> {
+  // Daemons have probed at their start. Other programs spend that time only to move blocks.
+  if (options.windowBytes !== undefined)
+    await probeNode(
+      options.tls === undefined ? ["adoptSockets", "sharedReads"] : ["decryptInPlace"],
+    );
+  const { host, port, tls, timeoutMs, backoffFactor } = options;
   return new Promise((resolve, reject) => {
-    const dial = new Dial({ host, port, timeoutMs }, (error) => fail(error));
+    const dial = new Dial({ host, port, timeoutMs, backoffFactor }, (error) => fail(error));
     const socket = openSocket({ ...dial.options, noDelay: true }, tls, ALPN);
     let client: Http2Client | null = null;
     let isDone = false;

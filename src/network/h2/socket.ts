@@ -9,10 +9,11 @@
  * overtake waiting data.
  * @module
  */
-import { Socket } from "node:net";
+import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket } from "node:tls";
 import { RoundTrips } from "../../base/common/round_trips.ts";
+import { nodeCan, readSocket } from "../../base/world/node_internals.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import { type Standing, standingOf } from "../tls/door.ts";
@@ -105,62 +106,6 @@ export type SocketOptions = {
   readonly onLeaving?: () => void;
 };
 
-type Handle = { useUserBuffer?: (buffer: Buffer) => void };
-
-/**
- * Lets a TLS socket that is already open do what the option `onread` does for one that connects.
- * @returns false when this version of Node does it in another way
- */
-function decryptInto(
-  socket: TLSSocket,
-  buffer: Buffer,
-  callback: (count: number, into: Buffer) => boolean,
-) {
-  const keyOf = (name: string) =>
-    Object.getOwnPropertySymbols(socket).find(({ description }) => description === name);
-  const [bufferKey, callbackKey] = [keyOf("kBuffer"), keyOf("kBufferCb")];
-  const holder = socket as unknown as Record<symbol, unknown> & { _handle: Handle | null };
-  const handle = holder._handle;
-  if (bufferKey === undefined || callbackKey === undefined) return false;
-  if (typeof handle?.useUserBuffer !== "function") return false;
-  holder[bufferKey] = buffer;
-  holder[callbackKey] = callback;
-  handle.useUserBuffer(buffer);
-  return true;
-}
-
-/**
- * Lets an accepted socket read into given memory.
- * @param next asked before each read of a plain connection; the others read into `incoming`
- */
-function takeOver(
-  accepted: Socket,
-  onRead: (bytes: Buffer) => void,
-  incoming: Buffer,
-  next: () => Buffer,
-): Socket {
-  const holder = accepted as unknown as { _handle: object | null };
-  const handle = holder._handle;
-  const callback = (count: number, into: Buffer) => {
-    onRead(into.subarray(0, count));
-    return true;
-  };
-  if (accepted instanceof TLSSocket && decryptInto(accepted, incoming, callback)) return accepted;
-  // A version of Node may keep the handle elsewhere. That works, too, but Node allocates memory for
-  // each read. With TLS, whose reads are short, garbage collection then takes a third of the time.
-  if (accepted instanceof TLSSocket || handle === null || typeof handle !== "object") {
-    accepted.on("data", onRead);
-    return accepted;
-  }
-  // Node documents the option `onread` only for sockets that connect, so the handle is moved into a
-  // new socket.
-  holder._handle = null;
-  accepted.destroy();
-  return new Socket({ handle, onread: { buffer: next, callback } } as ConstructorParameters<
-    typeof Socket
-  >[0]);
-}
-
 export class Http2Socket implements ConnectionHandler {
   readonly connection: Http2Connection;
   /** The peer's address, as "host:port". */
@@ -201,12 +146,11 @@ export class Http2Socket implements ConnectionHandler {
     const { incoming } = options.buffers;
     // Bytes that were read to find out whether the connection is encrypted.
     const early = accepted.readableLength > 0 ? (accepted.read() as Buffer) : null;
-    this.#socket = takeOver(
-      accepted,
-      (bytes) => this.#read(bytes),
-      incoming,
-      () => this.#nextTarget(),
-    );
+    this.#socket = readSocket(accepted, {
+      buffer: incoming,
+      next: () => this.#nextTarget(),
+      onRead: (bytes) => this.#read(bytes),
+    });
     this.#socket.on("error", () => {}); // "close" follows, and is handled
     this.#socket.on("end", () => {
       this.#isEnding = true; // Node also closes our side.
@@ -270,7 +214,7 @@ export class Http2Socket implements ConnectionHandler {
   #nextTarget(): Buffer {
     const { incoming, head } = this.#options.buffers;
     const wasInPlace = this.#dropTarget();
-    const target = this.#isEnding ? null : this.connection.target;
+    const target = this.#isEnding || !nodeCan("sharedReads") ? null : this.connection.target;
     if (target === null || target.length < IN_PLACE_BYTES_MIN)
       return wasInPlace && target === null ? head : incoming;
     this.#target = dataPlane().pool.share(target);

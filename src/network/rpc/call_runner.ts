@@ -13,7 +13,7 @@ import { DecodeError } from "../../base/common/bytes.ts";
 import { type ErrorReason, RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
 import { visible } from "../../base/common/visible.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
-import type { DataThread } from "../../data_plane/data_thread.ts";
+import type { ThreadPool } from "../../data_plane/thread_pool.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
 import { cancelledBy } from "./message_stream.ts";
 import type { CallContext, Caller, Presence } from "./service.ts";
@@ -44,7 +44,7 @@ export type RpcServerOptions = {
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
   /** Serve the connections. Only Rockpool's own engine uses them. Default: none. */
-  readonly threads?: readonly DataThread[];
+  readonly threads?: ThreadPool | null;
   /** Pings that detect clients which have vanished. */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
   readonly onEvent?: (event: RpcServerEvent) => void;

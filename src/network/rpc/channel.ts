@@ -15,8 +15,8 @@ import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../base/co
 import { invariant } from "../../base/common/invariant.ts";
 import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
 import { abortable, throwIfAborted } from "../../base/world/waiting.ts";
-import type { DataThread } from "../../data_plane/data_thread.ts";
 import { Payload } from "../../data_plane/payload.ts";
+import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import type { ClientOptions } from "../h2/client.ts";
 import {
   ChannelAuthenticationScheme,
@@ -62,7 +62,7 @@ export type ChannelOptions = {
   /** Maximum size of a message from the server; default: 100 MiB. */
   readonly messageBytesMax?: number;
   /** Has the connection. Default: the calling thread. */
-  readonly thread?: DataThread | null | undefined;
+  readonly thread?: ThreadSlot | undefined;
 };
 
 export type CallOptions = {

@@ -4,14 +4,14 @@
  * @module
  */
 import { dataPlane } from "../../data_plane/current_plane.ts";
+import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import type { ChannelOptions, RpcChannel } from "./channel.ts";
 import { openChannel } from "./channel.ts";
 
 export class ChannelSet {
   readonly #options: ChannelOptions;
   readonly #channels: RpcChannel[] = [];
-  /** Where the next set begins, so that sets with one channel do not share a thread. */
-  readonly #first = dataPlane().nextThread();
+  readonly #slots: ThreadSlot[] = [];
 
   constructor(options: ChannelOptions) {
     this.#options = options;
@@ -19,12 +19,13 @@ export class ChannelSet {
 
   /** The channel for the next call, which must begin at once. */
   pick(): RpcChannel {
-    const { threads } = dataPlane();
+    const { threadPool, threadCountMax } = dataPlane();
     let best = this.#channels[0];
     for (const one of this.#channels) if (one.callCount < (best?.callCount ?? 0)) best = one;
     const { length } = this.#channels;
-    if (best !== undefined && (best.callCount === 0 || length >= threads.length)) return best;
-    const thread = this.#first && threads[(threads.indexOf(this.#first) + length) % threads.length];
+    if (best !== undefined && (best.callCount === 0 || length >= threadCountMax)) return best;
+    const thread = threadPool?.forConnection(this.#slots);
+    if (thread !== undefined) this.#slots.push(thread);
     const channel = openChannel({ ...this.#options, thread });
     this.#channels.push(channel);
     return channel;

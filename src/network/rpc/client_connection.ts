@@ -4,8 +4,10 @@
  */
 
 import { codeOf, messageOf } from "../../base/common/errors.ts";
+import { withBackoff } from "../../base/world/dialer.ts";
 import type { DataThread } from "../../data_plane/data_thread.ts";
 import type { Endpoint } from "../../data_plane/link.ts";
+import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import type { Service } from "../../data_plane/thread_protocol.ts";
 import type { ClientOptions } from "../h2/client.ts";
 import { connectHttp2, type Http2Client } from "../h2/client.ts";
@@ -41,9 +43,12 @@ type Events = {
 /** Resolves when the server has sent its settings. @throws as `connectHttp2` */
 export async function openConnection(
   options: ClientOptions,
-  thread: DataThread | null,
+  slot: ThreadSlot | null,
 ): Promise<ClientConnection> {
-  if (thread !== null) return new Promise((...settle) => connectOn(thread, options, ...settle));
+  if (slot !== null) {
+    const thread = await slot.thread;
+    return new Promise((...settle) => connectOn(thread, options, ...settle));
+  }
   const client = await connectHttp2(options);
   return {
     get mayOpen() {
@@ -62,7 +67,7 @@ function connectOn(
   resolve: (connection: ClientConnection) => void,
   reject: (error: Error) => void,
 ): void {
-  const remote = thread.open(CLIENT_CONNECTION, options);
+  const remote = thread.open(CLIENT_CONNECTION, withBackoff(options));
   const pings: (() => void)[] = [];
   /** Streams that may still be opened. */
   let spareCount = 0;

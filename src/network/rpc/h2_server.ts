@@ -5,6 +5,7 @@
 
 import { RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
 import type { ChunkTag } from "../../base/kernels/block_kernel.ts";
+import { nodeCan } from "../../base/world/node_internals.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
 import { fieldOf } from "../h2/fields.ts";
 import { Http2Listener } from "../h2/listener.ts";
@@ -122,7 +123,7 @@ export class H2Server implements RpcServer {
   }
 
   async listen(host: string, port: number): Promise<number> {
-    await this.#startThreads();
+    this.#useThreads();
     try {
       return await this.#listener.listen(host, port);
     } catch (error) {
@@ -131,14 +132,14 @@ export class H2Server implements RpcServer {
     }
   }
 
-  async #startThreads(): Promise<void> {
-    const { threads = [], messageBytesMax } = this.#options;
-    if (threads.length === 0) return;
+  #useThreads(): void {
+    const { threads, messageBytesMax } = this.#options;
+    if (!threads || !nodeCan("passSockets")) return;
     const chunkTags = new Map<string, ChunkTag>();
     for (const [path, { request }] of this.#served)
       if (request.chunks !== undefined) chunkTags.set(path, request.chunks.tag);
     const options = { ...this.#connectionOptions, messageBytesMax, chunkTags };
-    const started = await ServerThreads.open(threads, options, this.#onCall);
+    const started = new ServerThreads(threads, options, this.#onCall);
     this.#listener.handOver = (accepted) => started.take(accepted);
     this.#threads = started;
   }

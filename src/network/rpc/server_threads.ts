@@ -7,10 +7,10 @@
 import type { Socket } from "node:net";
 import { RoundTrips } from "../../base/common/round_trips.ts";
 import type { ChunkTag } from "../../base/kernels/block_kernel.ts";
-import type { DataThread } from "../../data_plane/data_thread.ts";
 import type { Endpoint } from "../../data_plane/link.ts";
+import { ThreadAcceptors } from "../../data_plane/thread_acceptors.ts";
+import type { ThreadPool } from "../../data_plane/thread_pool.ts";
 import type { Acceptor, Service } from "../../data_plane/thread_protocol.ts";
-import { PING } from "../../data_plane/thread_protocol.ts";
 import { fieldOf } from "../h2/fields.ts";
 import type { ConnectionEventHandlers, ListenerOptions } from "../h2/listener.ts";
 import { Http2Listener } from "../h2/listener.ts";
@@ -46,47 +46,31 @@ export type OnCall = (
   origin: Origin,
 ) => void;
 
-type Server = {
-  readonly thread: DataThread;
-  readonly remote: Endpoint<Commands, Events>;
-  readonly drained: Promise<void>;
-};
-
 export class ServerThreads {
-  readonly #servers: readonly Server[];
-  #takenCount = 0;
+  readonly #acceptors: ThreadAcceptors<Commands, Events>;
+  readonly #drained: Promise<void>[] = [];
 
-  private constructor(servers: readonly Server[]) {
-    this.#servers = servers;
-  }
-
-  static async open(threads: readonly DataThread[], options: Options, onCall: OnCall) {
-    const servers = threads.map((thread): Server => {
-      const remote = thread.open(SERVER_CONNECTIONS, options);
-      const connected: Events["connected"] = (...made) => followConnection(...made, onCall);
-      const drained = new Promise<void>((drained) => remote.listen({ connected, drained }));
-      return { thread, remote, drained };
+  constructor(pool: ThreadPool, options: Options, onCall: OnCall) {
+    const connected: Events["connected"] = (...made) => followConnection(...made, onCall);
+    this.#acceptors = new ThreadAcceptors(pool, (thread) => {
+      const service = thread.host(SERVER_CONNECTIONS, options);
+      this.#drained.push(new Promise((drained) => service.listen({ connected, drained })));
+      return service;
     });
-    await Promise.all(threads.map((thread) => thread.run(PING)));
-    return new ServerThreads(servers);
   }
 
   take(accepted: Socket): void {
-    const { length } = this.#servers;
-    // Each round begins one further, since clients open busy and idle connections in a pattern.
-    const turn = this.#takenCount++;
-    const { thread, remote } = this.#servers[(turn + Math.floor(turn / length)) % length] as Server;
-    thread.handOver(accepted, remote);
+    void this.#acceptors.take(accepted);
   }
 
   /** See `Http2Listener.drain`. */
   async drain(): Promise<void> {
-    for (const { remote } of this.#servers) remote.send("drain");
-    await Promise.all(this.#servers.map(({ drained }) => drained));
+    for (const service of this.#acceptors.close()) service.send("drain");
+    await Promise.all(this.#drained);
   }
 
   destroy(): void {
-    for (const { remote } of this.#servers) remote.send("destroy");
+    for (const service of this.#acceptors.close()) service.send("destroy");
   }
 }
 

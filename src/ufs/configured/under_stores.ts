@@ -17,6 +17,7 @@ import { ObjectStoreKeys } from "../../base/conf/object_store_keys.ts";
 import { ROOT_OPTION, UfsKeys } from "../../base/conf/ufs_keys.ts";
 import { KNOWN_STORES } from "../../base/conf/under_store_uris.ts";
 import { HeaderCache } from "../../base/world/header_cache.ts";
+import { memoryFor } from "../../data_plane/sizing.ts";
 import { type HadoopProperties, nameNodesOf, readHadoopSites } from "../hdfs/hadoop_site.ts";
 import type { KerberosLogin } from "../hdfs/hdfs_login.ts";
 import { HdfsUnderFileSystem } from "../hdfs/hdfs_ufs.ts";
@@ -24,6 +25,7 @@ import type { WebHdfsOptions } from "../hdfs/webhdfs_client.ts";
 import type { HttpProxy } from "../http_proxy.ts";
 import type { KnownDisks } from "../local/known_disks.ts";
 import { LocalUnderFileSystem } from "../local/local_ufs.ts";
+import type { ModeChange, OnModeChange } from "../s3/s3_mode.ts";
 import { DEFAULT_REGION, regionOfEndpoint } from "../s3/s3_region.ts";
 import { type S3UfsOptions, S3UnderFileSystem } from "../s3/s3_ufs.ts";
 import { UploadBudget } from "../s3/upload_budget.ts";
@@ -272,6 +274,8 @@ const STORES_MAX = 1024;
 export class UnderStores {
   readonly #byRoot = new Map<string, UnderFileSystem>();
   readonly #sentCounts = new BoundedMap<string, number>(STORES_MAX);
+  /** For the log of a daemon. */
+  onModeChange: (change: ModeChange & { readonly store: string }) => void = () => {};
   readonly #options: UnderStoreOptions;
   readonly #optionsOfMount: (properties: ReadonlyMap<string, string>) => UnderStoreOptions;
 
@@ -297,7 +301,7 @@ export class UnderStores {
   ): UnderStores {
     const secrets = mountSecrets(configuration);
     const own = underStoreOptions(configuration, ROOT_OPTION, role);
-    const uploads = new UploadBudget(configuration.get(UfsKeys.uploadMemory));
+    const uploads = new UploadBudget(memoryFor("upload", configuration));
     const headerCache = role === "worker" ? new HeaderCache() : undefined;
     return new UnderStores({ ...own, notes, disks, uploads, headerCache }, (properties) => ({
       ...mountOptions(configuration, role, secrets.open(properties)),
@@ -316,9 +320,10 @@ export class UnderStores {
     if (known !== undefined) return known;
     const options = properties === null ? this.#options : this.#optionsOfMount(properties);
     if (location.kind !== "local") this.#sentCounts.set(rootUri, this.sentCountOf(rootUri) ?? 0);
-    const store = open(location, options, () =>
-      this.#sentCounts.set(rootUri, (this.sentCountOf(rootUri) ?? 0) + 1),
-    );
+    const store = open(location, options, {
+      onRequest: () => this.#sentCounts.set(rootUri, (this.sentCountOf(rootUri) ?? 0) + 1),
+      onModeChange: (change) => this.onModeChange({ store: location.store, ...change }),
+    });
     this.#byRoot.set(key, store);
     const [oldest] = this.#byRoot.keys();
     if (this.#byRoot.size > STORES_MAX && oldest !== undefined) this.#byRoot.delete(oldest);
@@ -334,8 +339,9 @@ export class UnderStores {
 function open(
   { kind, store, path }: Location,
   options: UnderStoreOptions,
-  onRequest: () => void,
+  listeners: { readonly onRequest: () => void; readonly onModeChange: OnModeChange },
 ): UnderFileSystem {
+  const { onRequest } = listeners;
   switch (kind) {
     case "local":
       return new LocalUnderFileSystem(path, {
@@ -348,7 +354,7 @@ function open(
         options.disks ?? null,
       );
     case "s3":
-      return new S3UnderFileSystem(path, { ...s3OptionsOf(store, options), onRequest });
+      return new S3UnderFileSystem(path, { ...s3OptionsOf(store, options), ...listeners });
     case "azure": {
       const { settings = defaultOf, textOf = () => null, s3, uploads } = options;
       return openAzure(store, path, {
@@ -374,7 +380,7 @@ function open(
     case "obs":
       return new S3UnderFileSystem(path, {
         ...objectStoreOptionsOf(kind, store, options),
-        onRequest,
+        ...listeners,
       });
     default:
       return unreachable(kind);

@@ -12,7 +12,7 @@ import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
 import { type LeanConnection, SocketConnection } from "../lean_connection.ts";
 import { connectOnThread, type StoreAddress, trusting } from "../store_sockets.ts";
-import { LEAN_CONNECTION, ThreadConnection } from "../thread_connection.ts";
+import { ThreadConnection } from "../thread_connection.ts";
 
 /** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
 export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
@@ -26,9 +26,9 @@ export function directConnector(agent: HttpAgent, host: string, port: number | u
     return agent.createConnection(options);
   };
   return (): LeanConnection => {
-    const thread = dataPlane().nextThread();
-    if (thread === null) return new SocketConnection(connect);
-    return new ThreadConnection(thread.open(LEAN_CONNECTION, agent.addressOf(place)));
+    const slot = dataPlane().threadPool?.forConnection();
+    if (slot === undefined) return new SocketConnection(connect);
+    return new ThreadConnection(slot, agent.addressOf(place));
   };
 }
 

@@ -7,22 +7,21 @@
  * @module
  */
 
+import { MemoryShare } from "../../data_plane/memory_shares.ts";
+
 const DEFAULT_BYTES = 128 * 1024 * 1024;
 
 export class UploadBudget {
-  #freeBytes: number;
+  readonly #share: MemoryShare;
 
   constructor(capacityBytes = DEFAULT_BYTES) {
-    this.#freeBytes = capacityBytes;
+    this.#share = new MemoryShare(capacityBytes);
   }
 
   /** Reserves memory until `use` has settled. @returns false when not enough is free */
   tryReserve(sizeBytes: number, use: Promise<unknown>): boolean {
-    if (sizeBytes > this.#freeBytes) return false;
-    this.#freeBytes -= sizeBytes;
-    const release = () => {
-      this.#freeBytes += sizeBytes;
-    };
+    if (!this.#share.take(sizeBytes)) return false;
+    const release = () => this.#share.giveBack(sizeBytes);
     use.then(release, release);
     return true;
   }

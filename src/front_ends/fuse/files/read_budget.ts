@@ -6,8 +6,9 @@
  * @module
  */
 import { TransientMap } from "../../../base/common/transient_map.ts";
+import { CLIENT_BUDGET_BYTES } from "../../../data_plane/current_plane.ts";
+import { MemoryShare, shareOf } from "../../../data_plane/memory_shares.ts";
 
-const TOTAL_BYTES_MAX = 256 * 1024 * 1024;
 const IDLE_MS = 2000;
 
 export interface Buffering {
@@ -22,27 +23,26 @@ export class ReadBudget {
     Buffering,
     { readonly bytes: number; readonly usedMs: number }
   >();
-  #freeBytes: number;
+  readonly #share: MemoryShare;
 
   constructor(budgetBytes: number) {
-    this.#freeBytes = budgetBytes;
+    this.#share = new MemoryShare(budgetBytes);
   }
 
   /** Takes or renews a reader's share. @returns false when active readers have it all */
   use(reader: Buffering, bytes: number, nowMs = performance.now()): boolean {
     this.release(reader);
     for (const [other, { usedMs }] of this.#grants.entries()) {
-      if (bytes <= this.#freeBytes || nowMs - usedMs < IDLE_MS) break;
+      if (bytes <= this.#share.freeBytes || nowMs - usedMs < IDLE_MS) break;
       if (!other.isReading) other.dropBuffer();
     }
-    if (bytes > this.#freeBytes) return false;
-    this.#freeBytes -= bytes;
+    if (!this.#share.take(bytes)) return false;
     this.#grants.set(reader, { bytes, usedMs: nowMs });
     return true;
   }
 
   release(reader: Buffering): void {
-    this.#freeBytes += this.#grants.get(reader)?.bytes ?? 0;
+    this.#share.giveBack(this.#grants.get(reader)?.bytes ?? 0);
     this.#grants.delete(reader);
   }
 }
@@ -52,9 +52,9 @@ export class ReadBudgets {
   readonly streams: ReadBudget;
   readonly smallFiles: ReadBudget;
 
-  /** @param memoryBytes the budget of the process, of which these take at most half */
-  constructor(memoryBytes = Infinity) {
-    const totalBytes = Math.min(TOTAL_BYTES_MAX, memoryBytes / 2);
+  /** @param memoryBytes the budget of the process */
+  constructor(memoryBytes = CLIENT_BUDGET_BYTES) {
+    const totalBytes = shareOf("readAhead", memoryBytes);
     this.streams = new ReadBudget(0.75 * totalBytes);
     this.smallFiles = new ReadBudget(0.25 * totalBytes);
   }

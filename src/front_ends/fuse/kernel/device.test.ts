@@ -5,11 +5,13 @@ import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { probeNode } from "../../../base/world/node_probes.ts";
 import { FuseDevice } from "./device.ts";
 import { OPCODE } from "./protocol.ts";
 
 /** A device on a FIFO, whose read fails with a code after one request. */
-function failingWith(t: TestContext, code: string): FuseDevice {
+async function failingWith(t: TestContext, code: string): Promise<void> {
+  await probeNode(["pollDevices"]);
   const folder = mkdtempSync(join(tmpdir(), "rockpool-device-"));
   t.after(() => rmSync(folder, { recursive: true }));
   execFileSync("mkfifo", [join(folder, "fifo")]);
@@ -27,14 +29,14 @@ function failingWith(t: TestContext, code: string): FuseDevice {
   request.writeUInt32LE(request.length, 0);
   request.writeUInt32LE(OPCODE.STATFS, 4);
   writeSync(descriptor, request);
-  return device;
+  return device.ended;
 }
 
 // No test can make the kernel end a mount in the middle of a read.
 test("a mount that ends while a request is read has ended like any other", async (t) => {
-  await assert.doesNotReject(failingWith(t, "ECONNABORTED").ended);
+  await assert.doesNotReject(failingWith(t, "ECONNABORTED"));
 });
 
 test("a device that cannot be read is reported", async (t) => {
-  await assert.rejects(failingWith(t, "EIO").ended, { code: "EIO" });
+  await assert.rejects(failingWith(t, "EIO"), { code: "EIO" });
 });

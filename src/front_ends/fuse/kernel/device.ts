@@ -5,10 +5,11 @@
  * @module
  */
 
-import { write, writeSync, writevSync } from "node:fs";
+import { close, write, writeSync, writevSync } from "node:fs";
 import { constants } from "node:os";
 import { codeOf } from "../../../base/common/errors.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
+import { nodeCan } from "../../../base/world/node_internals.ts";
 import { deferred } from "../../../base/world/waiting.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../../data_plane/payload.ts";
@@ -16,7 +17,9 @@ import type { Task } from "../../../data_plane/thread_protocol.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
-import { DeviceReads } from "./device_reads.ts";
+import { BlockingReads } from "./blocking_reads.ts";
+import type { DeviceReads } from "./device_port.ts";
+import { PolledReads } from "./device_reads.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
@@ -119,11 +122,11 @@ export class FuseDevice implements KernelCache {
   }
 
   start(): void {
-    this.#reads = new DeviceReads(
-      this.#descriptor,
-      (message) => this.#take(message),
-      (error) => this.#leave(error),
-    );
+    const Reads = nodeCan("pollDevices") ? PolledReads : BlockingReads;
+    this.#reads = new Reads(this.#descriptor, {
+      onMessage: (message) => this.#take(message),
+      onError: (error) => void this.#leave(error),
+    });
     this.#watchKilled();
   }
 
@@ -232,8 +235,11 @@ export class FuseDevice implements KernelCache {
     );
   }
 
-  #leave(error: Error): void {
+  async #leave(error: Error): Promise<void> {
     clearInterval(this.#killWatch);
+    // Data threads may still have answers for this descriptor, whose number would be used again.
+    await dataPlane().settled();
+    await new Promise((closed) => close(this.#descriptor, closed));
     if (ENDED.has(codeOf(error))) this.#ended.resolve();
     else this.#ended.reject(error);
   }

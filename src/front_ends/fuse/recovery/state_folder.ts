@@ -5,6 +5,7 @@
  *     spool/         drafts and removed files that are too large for memory
  *     device         the number of the mount, such as 0:52
  *     program        two lines: the Node.js and the script of the next process
+ *     metrics        the port of its metrics, if it serves them
  *     starts         the times of recent starts, one per line
  *     ROLE.pid       the processes that hold /dev/fuse; standby and keeper as descriptor 3
  * @module
@@ -79,6 +80,14 @@ export class StateFolder {
 
   noteDevice(device: string): void {
     this.#write("device", device);
+  }
+
+  get metricsPort(): number | null {
+    return Number(this.#read("metrics")) || null;
+  }
+
+  noteMetricsPort(port: number): void {
+    this.#write("metrics", `${port}`);
   }
 
   /** @param mainScript null: the standby starts no process, because another program will */

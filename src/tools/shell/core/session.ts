@@ -38,11 +38,7 @@ import {
   resolveMasters,
 } from "../../../client/connection/authority.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
-import {
-  CLIENT_BUDGET_BYTES,
-  openDataPlane,
-  useDataPlane,
-} from "../../../data_plane/current_plane.ts";
+import { openClientPlane, useDataPlane } from "../../../data_plane/current_plane.ts";
 import type { Console } from "./console.ts";
 import { credentialsFor, loginOf } from "./credentials.ts";
 import type { SavedLogin } from "./saved_login.ts";
@@ -161,10 +157,10 @@ export class Session {
     this.#loaded = loaded;
     const { configuration } = loaded;
     useDataPlane(() =>
-      openDataPlane({
-        flavour: configuration.get(CommonKeys.rockpoolCore),
-        budgetBytes: configuration.get(CommonKeys.bufferMemory) ?? CLIENT_BUDGET_BYTES,
-      }),
+      openClientPlane(
+        configuration.get(CommonKeys.rockpoolCore),
+        configuration.get(CommonKeys.bufferMemory) ?? undefined,
+      ),
     );
     return loaded;
   }

@@ -70,4 +70,6 @@ export function openDataPlane(_options: DataPlaneOptions): DataPlane {
   return dataPlane();
 }
 
+export const openClientPlane = dataPlane;
+
 export function useDataPlane(_opener: () => DataPlane): void {}
