@@ -128,9 +128,35 @@ describe("the Helm chart", { skip }, () => {
     assert.match(await render({ properties }), / a=134217728\s+b=0.95\s+c=false\s+d=1e3\n/);
   });
 
+  test("memory requests follow from the budgets and threads, unless they are set", async () => {
+    const sizes = async (values: object) => {
+      const text = await render({ ...values, csi: { enabled: true } });
+      const worker = text.slice(text.indexOf("- name: worker\n"));
+      const budget = /data.memory=(\d+)MB/.exec(worker)?.[1];
+      return [budget, /requests:.*?memory: (\w+)/s.exec(worker)?.[1]].join(" ");
+    };
+    assert.equal(await sizes({}), `1024 ${256 + 16 * 16 + 1024}Mi`);
+    assert.equal(await sizes({ workers: { readerProcesses: 0 } }), `1024 ${256 + 1024}Mi`);
+    const properties = { "rockpool.data.memory": "128MB" };
+    assert.equal(await sizes({ properties }), `128 ${256 + 4 * 16 + 128}Mi`);
+    const resources = (kind: string) => ({
+      workers: { resources: { [kind]: { memory: "400Mi" } } },
+    });
+    assert.equal(await sizes(resources("requests")), "1024 400Mi");
+    assert.equal(await sizes(resources("limits")), "200 400Mi");
+    const driver = await render({ csi: { enabled: true, busyMounts: 2 } });
+    assert.match(driver, new RegExp(`"memory":"${128 + 2 * (256 + 16 * 16 + 512)}Mi"`));
+  });
+
+  test("no reader processes mean no data threads, and by default the node decides", async () => {
+    assert.match(await render({ workers: { readerProcesses: 0 } }), /reader.processes=0\n/);
+    assert.doesNotMatch(await render({}), /reader.processes/);
+  });
+
   test("a cache in RAM is requested once, and must fit into the limit", async () => {
     const inRam = (resources: object) => render({ workers: { medium: "memory", resources } });
-    assert.match(await inRam({}), /memory: 24064Mi/);
+    assert.match(await inRam({}), /memory: 25088Mi/);
+    assert.match(await inRam({ limits: { memory: "24064Mi" } }), /data.memory=256MB/);
     assert.match(await inRam({ requests: { memory: "30G" } }), /memory: 30G\n/);
     await assert.rejects(inRam({ limits: { memory: "1.5Gi" } }), /Raise it to 24064Mi/);
   });

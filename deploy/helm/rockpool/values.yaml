@@ -80,9 +80,14 @@ csi:
   extraVolumes: []
   extraVolumeMounts: []
   kubeletDir: /var/lib/kubelet
-  # Of the driver on each node, whose mounts share them.
+  # The budget of each mount for the bytes that it moves (rockpool.data.memory).
+  dataMemory: 512Mi
+  # How many mounts of a node the memory request covers under full load. An idle one takes 100Mi.
+  busyMounts: 1
+  # Of the driver on each node, whose mounts share them. Without requests.memory, the two values
+  # above give it.
   resources:
-    requests: {cpu: 100m, memory: 512Mi}
+    requests: {cpu: 100m}
   priorityClassName: system-node-critical
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: [{operator: Exists}]
@@ -110,11 +115,13 @@ workers:
   medium: disk
   # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
   terminationGracePeriodSeconds: 75
-  # Data threads of a worker. 0: one for every two cores of the node, within resources.limits.
-  # For none, set the property rockpool.data.threads to 0.
-  readerProcesses: 0
+  # Data threads of a worker. null: one for every two cores of the node, within resources.limits.
+  readerProcesses: null
+  # The budget for the bytes that a worker moves (rockpool.data.memory).
+  dataMemory: 1Gi
   storageClassName: null
+  # Without requests.memory, the two values above give it.
   resources:
-    requests: {cpu: 500m, memory: 512Mi}
+    requests: {cpu: 500m}
   nodeSelector: {}
   tolerations: []

@@ -11,12 +11,68 @@
 {{ add1 (div (mul .Values.workers.cacheGiB 11) 10) }}Gi
 {{- end }}
 
+{{/* The budget of a process in MiB. Takes a list of the chart, the values of its part, and the MiB
+of its container's limit that others take. It leaves half of the rest to heaps. */}}
+{{- define "rockpool.budget" -}}
+{{- $part := index . 1 }}
+{{- $budget := include "rockpool.mebibytes" $part.dataMemory | int64 }}
+{{- with dig "limits" "memory" "" ($part.resources | default dict) }}
+  {{- $budget = min $budget (div (sub (include "rockpool.mebibytes" . | int64) (last $)) 2) | max 64 }}
+{{- end }}
+{{- with get (first .).Values.properties "rockpool.data.memory" }}
+  {{- $budget = regexReplaceAll "([KMGT])B?$" (toString . | upper | replace " " "") "${1}i" | trimSuffix "B" | include "rockpool.mebibytes" }}
+{{- end }}
+{{- $budget }}
+{{- end }}
+
+{{/* The bound of a process in MiB, by the formula of docs/guide/configure.md. Takes a list of its
+budget, and its data threads if their number is set. */}}
+{{- define "rockpool.processMemory" -}}
+{{- $budget := first . | int64 }}
+{{- $threads := kindIs "invalid" (last .) | ternary (min 16 (div $budget 32)) (last .) }}
+{{- add 256 (mul 16 $threads) $budget }}
+{{- end }}
+
+{{/* Resources with a memory request, within their limit. Takes a list of them and the MiB. */}}
+{{- define "rockpool.withRequest" -}}
+{{- $resources := deepCopy (first . | default dict) }}
+{{- $request := last . | int64 }}
+{{- with dig "limits" "memory" "" $resources }}{{ $request = min $request (include "rockpool.mebibytes" . | int64) }}{{ end }}
+{{- mergeOverwrite (dict "requests" (dict "memory" (printf "%dMi" $request))) $resources | toJson }}
+{{- end }}
+
+{{- define "rockpool.mountBudget" -}}
+{{- include "rockpool.budget" (list . .Values.csi 0) }}
+{{- end }}
+
+{{/* The driver itself takes 128Mi. */}}
+{{- define "rockpool.driverResources" -}}
+{{- $threads := index .Values.properties "rockpool.data.threads" }}
+{{- $mount := include "rockpool.processMemory" (list (include "rockpool.mountBudget" .) $threads) }}
+{{- include "rockpool.withRequest" (list .Values.csi.resources (add 128 (mul .Values.csi.busyMounts $mount))) }}
+{{- end }}
+
+{{- define "rockpool.workerBudget" -}}
+{{- $cache := eq .Values.workers.medium "memory" | ternary (include "rockpool.cacheSize" . | include "rockpool.mebibytes") 0 }}
+{{- include "rockpool.budget" (list . .Values.workers $cache) }}
+{{- end }}
+
 {{/* A cache in RAM counts as memory of its container, so the scheduler has to reserve it. */}}
 {{- define "rockpool.workerResources" -}}
+{{- $threads := index .Values.properties "rockpool.data.threads" }}
+{{- if kindIs "invalid" $threads }}{{ $threads = .Values.workers.readerProcesses }}{{ end }}
+{{- $own := include "rockpool.processMemory" (list (include "rockpool.workerBudget" .) $threads) | int64 }}
 {{- $resources := deepCopy (.Values.workers.resources | default dict) }}
-{{- if eq .Values.workers.medium "memory" }}
+{{- if ne .Values.workers.medium "memory" }}
+  {{- $resources = include "rockpool.withRequest" (list $resources $own) | fromJson }}
+{{- else }}
+  {{- /* A limit that covers the cache and a small worker is enough. */}}
   {{- $cache := include "rockpool.cacheSize" . | include "rockpool.mebibytes" | int64 }}
-  {{- $request := dig "requests" "memory" 0 $resources | include "rockpool.mebibytes" | int64 }}
+  {{- with dig "limits" "memory" "" $resources }}
+    {{- $own = min $own (sub (include "rockpool.mebibytes" . | int64) $cache) | max 512 }}
+  {{- end }}
+  {{- $resources = mergeOverwrite (dict "requests" (dict "memory" (printf "%dMi" (add $own $cache)))) $resources }}
+  {{- $request := include "rockpool.mebibytes" $resources.requests.memory | int64 }}
   {{- if le $request $cache }}
     {{- $request = add $request $cache }}
     {{- $resources = mergeOverwrite $resources (dict "requests" (dict "memory" (printf "%dMi" $request))) }}

@@ -49,10 +49,16 @@ spec:
             - -Drockpool.csi.driver.name={{ $csi.driverName }}
             - -Drockpool.csi.socket.path={{ $csi.kubeletDir }}/plugins_registry/{{ $csi.driverName }}.sock
             - -Drockpool.csi.state.path={{ $state }}
+            - -Drockpool.data.memory={{ include "rockpool.mountBudget" $ }}MB
+        {{- /* The port has no TLS. */}}
+        {{- if ne $.Values.security.tls "required" }}
+            - -Dalluxio.fuse.web.enabled=true
+        {{- end }}
+          ports: [{name: metrics, containerPort: 49999}]
           env:
             - {name: ALLUXIO_LOCALITY_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: ALLUXIO_SECURITY_LOGIN_USERNAME, value: rockpool}
-          resources: {{ toJson $csi.resources }}
+          resources: {{ include "rockpool.driverResources" $ }}
           volumeMounts:
             {{- include "rockpool.confMounts" $ | nindent 12 }}
             - {name: kubelet, mountPath: {{ $csi.kubeletDir }}, mountPropagation: Bidirectional}

@@ -64,7 +64,10 @@ spec:
       containers:
         - name: worker
           {{- include "rockpool.container" . | nindent 10 }}
-          args: [worker, -Dalluxio.locality.node=$(NODE_NAME)]
+          args:
+            - worker
+            - -Dalluxio.locality.node=$(NODE_NAME)
+            - -Drockpool.data.memory={{ include "rockpool.workerBudget" . }}MB
           env:
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
