@@ -10,6 +10,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
+import { seeCores } from "./cores.mjs";
 import { buildIfStale, checkNode, installIfNeeded, root } from "./prepare.mjs";
 import "./help.mjs";
 
@@ -65,6 +66,7 @@ await build({
 });
 const checker = buildChecker(join(folder, "checker"));
 const words = checker === null ? [] : ["--checker", checker];
+seeCores();
 // Ctrl-C also reaches the run, which then ends in order. This process waits for it.
 process.on("SIGINT", () => {});
 const { status } = spawnSync(

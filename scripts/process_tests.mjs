@@ -8,6 +8,7 @@ import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
+import { seeCores } from "./cores.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import { runBundles } from "./run_bundles.mjs";
 import { testsBelow } from "./test_files.mjs";
@@ -37,6 +38,7 @@ if (found.length === 0) {
   process.exit(1);
 }
 buildIfStale();
+seeCores();
 const folder = `dist/tests/process-${process.pid}`;
 const bundleOf = (path) => join(folder, path.replaceAll("/", "-").replace(/ts$/, "js"));
 // One build, since the tests share most modules.

@@ -34,13 +34,9 @@ const ASK_TIMEOUT_MS = 500;
 const CONDITION_TIMEOUT_MS = 120_000;
 const START_TRIES = 3;
 
-/**
- * ROCKPOOL_RPC_SERVER=h2 or grpc-js runs any suite on that transport, and ROCKPOOL_THREADS=2 with
- * data threads, as large hosts have them.
- */
+/** ROCKPOOL_RPC_SERVER=h2 or grpc-js runs any suite on that transport. */
 const OF_THIS_RUN = Object.entries({
   "rockpool.rpc.server": process.env["ROCKPOOL_RPC_SERVER"],
-  "rockpool.data.threads": process.env["ROCKPOOL_THREADS"],
 }).flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`));
 
 const PARTS: LocalParts = {

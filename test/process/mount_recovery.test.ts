@@ -62,7 +62,8 @@ require("node:module").syncBuiltinESMExports();`;
 describe("a mount that recovers", { skip }, () => {
   const faults = mkdtempSync(join(tmpdir(), "rockpool-faults-"));
   writeFileSync(join(faults, "faults.cjs"), `if (process.argv[2] === "fuse") {${FAULTS}}`);
-  process.env["NODE_OPTIONS"] = `--require ${join(faults, "faults.cjs")}`;
+  process.env["NODE_OPTIONS"] =
+    `${process.env["NODE_OPTIONS"] ?? ""} --require ${join(faults, "faults.cjs")}`;
   const mounted = useMount([
     "-o",
     "recover,attr_timeout=600",

@@ -20,7 +20,7 @@ import { LocalCluster } from "./local_cluster.ts";
 export function useMount(
   options: readonly string[] = [],
   hostCount = 1,
-  { masters = 1, workerBytes = 1024 ** 3 } = {},
+  { masters = 1, workerBytes = 1024 ** 3, definitions = [] as readonly string[] } = {},
 ) {
   let cluster: LocalCluster;
   let files: FileSystem;
@@ -40,7 +40,7 @@ export function useMount(
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
   before(async () => {
-    cluster = await LocalCluster.start({ masters, workers: 1, workerBytes });
+    cluster = await LocalCluster.start({ masters, workers: 1, workerBytes, definitions });
     files = await FileSystem.connect({ masters: cluster.masters });
     while (folders.length < hostCount) {
       const folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));

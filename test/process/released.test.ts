@@ -30,6 +30,7 @@ const FEATURE_LEVELS: Readonly<Record<string, number>> = {
   "28799a2": 14,
   a99835b: 15,
 };
+const OWN_OPTIONS = process.env["NODE_OPTIONS"] ?? "";
 const DAY_MS = 86_400_000;
 
 /**
@@ -39,7 +40,8 @@ const DAY_MS = 86_400_000;
 function setClocksAfter(listing: readonly string[]): void {
   const lastMs = Math.max(...listing.map((line) => Number(/\|mtime=(\d+)/.exec(line)?.[1])));
   const script = `const { now } = Date; Date.now = () => now() + ${lastMs + DAY_MS - Date.now()};`;
-  process.env["NODE_OPTIONS"] = `--import=data:text/javascript,${encodeURIComponent(script)}`;
+  process.env["NODE_OPTIONS"] =
+    `${OWN_OPTIONS} --import=data:text/javascript,${encodeURIComponent(script)}`;
 }
 
 /** Clients see a symbolic link, here to a file beside it, as that file. */

@@ -78,6 +78,10 @@ export class S3Proxy {
     });
   }
 
+  get pid(): number {
+    return this.#child.pid ?? assert.fail("the proxy has not started");
+  }
+
   /** What it has logged so far. */
   get log(): string {
     return this.#log;
