@@ -18,6 +18,10 @@ const SHARED_JOURNAL = below("src", "consensus/ufs_journal/ consensus/zookeeper/
 const JAVA_API = below("src", "network/proto/ master/services/ worker/streams/");
 const BUCKETS = below("src", "ufs/s3/ master/leader/store_ops/ master/leader/sync/");
 const UPGRADES = below("test/process", "mount_upgrade released rolling_upgrade");
+const OPERATIONS = [
+  ...below("src", "client/admin/ daemon/journal/ master/health/ tools/local/rolling"),
+  ...["conf/alerts.yml", "docs/runbook/", "test/services/operations.ts"],
+];
 const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
 /** Each round waits for elections of stopped servers. `npm run test:services` does ten. */
 const TWO_ROUNDS = { ROCKPOOL_ROUNDS: "2" };
@@ -208,6 +212,20 @@ export const ROTATION = [
     files: below("test/services", "zookeeper leader_election"),
     env: TWO_ROUNDS,
     watches: SHARED_JOURNAL,
+  },
+  ...Object.entries({ raft: 120, directory: 150, s3: 220, hdfs: 300 }).map(
+    ([journal, seconds]) => ({
+      name: `operations-${journal}`,
+      seconds,
+      files: [`test/services/operations_${journal}`],
+      watches: [...(journal === "raft" ? [] : SHARED_JOURNAL), ...OPERATIONS],
+    }),
+  ),
+  {
+    name: "zookeeper-upgrade",
+    seconds: 100,
+    files: ["test/services/zookeeper_upgrade"],
+    watches: [...SHARED_JOURNAL, ...OPERATIONS],
   },
   {
     name: "zookeeper-java",

@@ -12,49 +12,11 @@ import type { Acknowledged } from "../process/gaps.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { OwnWriter } from "../process/own_writer.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
-import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
+import { type JournalStore, startHdfs, startS3 } from "./journal_servers.ts";
+import { S3Server } from "./s3_servers.ts";
 import { ZooKeeperServers } from "./zookeeper_servers.ts";
 
 const SESSION_MS = 3000;
-
-type Store = {
-  readonly uri: string;
-  readonly definitions: readonly string[];
-  /** Takes it away for a moment. */
-  readonly outage: () => Promise<void>;
-  readonly stop: () => Promise<void>;
-};
-
-async function startS3(): Promise<Store> {
-  const server = await S3Server.start("journals");
-  return {
-    uri: "s3://journals/one",
-    definitions: [
-      `alluxio.underfs.s3.endpoint=${server.endpoint}`,
-      "alluxio.underfs.s3.disable.dns.buckets=true",
-      `alluxio.master.journal.ufs.option.s3a.accessKeyId=${ACCESS_KEY}`,
-      `alluxio.master.journal.ufs.option.s3a.secretKey=${SECRET_KEY}`,
-    ],
-    outage: async () => {
-      server.signal("SIGKILL");
-      await server.restart();
-    },
-    stop: () => server.stop(),
-  };
-}
-
-async function startHdfs(): Promise<Store> {
-  const servers = await HdfsServers.start(2);
-  return {
-    uri: `${servers.uri}/journals/one`,
-    definitions: [
-      `alluxio.underfs.hdfs.configuration=${servers.siteFile}`,
-      "rockpool.underfs.hdfs.user=root",
-    ],
-    outage: async () => servers.failOver("nn1", "nn2"),
-    stop: () => servers.stop(),
-  };
-}
 
 const kinds = [
   { name: "S3", missing: S3Server.missing(), isRequired: "ROCKPOOL_REQUIRE_GO", start: startS3 },
@@ -72,7 +34,7 @@ for (const { name, missing, isRequired, start } of kinds) {
   if (why !== null && process.env[isRequired] === "1")
     throw new Error(`These tests need ${name} and ZooKeeper: ${why}`);
   describe(`a journal in ${name}`, { skip: why === null ? false : `NOT RUN: ${why}` }, () => {
-    let store: Store;
+    let store: JournalStore;
     let zookeeper: ZooKeeperServers;
     let cluster: LocalCluster;
     const startCluster = (masters: number) =>

@@ -67,7 +67,7 @@ export class Appender {
       try {
         const appended = await log.append(draft);
         if (appended.kind === "appended") this.troubleIsOver();
-        this.#writable();
+        this.writable();
         if (appended.kind === "appended") return appended;
         return { kind: "lost", why: `another master appended at ${draft.name}` };
       } catch (error) {
@@ -107,7 +107,8 @@ export class Appender {
     this.#options.event({ kind: "readOnly", message, remedy });
   }
 
-  #writable(): void {
+  /** The store has taken an object, of this master or of another. */
+  writable(): void {
     if (!this.#isRefused) return;
     this.#isRefused = false;
     this.#options.event({ kind: "writableAgain" });

@@ -38,6 +38,11 @@ export class IdentityWatch {
     this.#options = options;
   }
 
+  /** @throws RockpoolError when the journal was gone at the last look */
+  requirePresent(): void {
+    if (this.#isMissing) throw missingJournal(this.#options.store.uri);
+  }
+
   begin(): void {
     if (this.#isEnded) return;
     const { timers, store, everyMs = LOOK_EVERY_MS } = this.#options;
@@ -72,7 +77,7 @@ export class IdentityWatch {
   async #ifPresent<T>(create: () => Promise<T>): Promise<T> {
     const { store, groupId } = this.#options;
     if (this.#isMissing) this.#isMissing = (await readIdentity(store))?.groupId !== groupId;
-    if (this.#isMissing) throw missingJournal(store.uri);
+    this.requirePresent();
     return create();
   }
 

@@ -280,6 +280,7 @@ export class SharedJournalLoop {
   async #follow(): Promise<boolean> {
     const { world, log } = this.#options;
     await this.#roomToApply();
+    this.#options.requirePresent?.();
     if (this.#unresumed !== null) {
       await this.#resume(this.#unresumed);
       return true;
@@ -317,6 +318,7 @@ export class SharedJournalLoop {
     const { firstIndex, entries, epoch, madeMs } = object;
     this.#end = endOf(object);
     this.#lineage.add(firstIndex, object);
+    this.#appender.writable();
     if (!isFence(object)) this.#tracker.anotherLed();
     this.#role.lags.record(Math.max(0, this.#options.world.clock.wallMs() - madeMs));
     this.#deliver(firstIndex, epoch, entries);

@@ -20,5 +20,7 @@ export type SharedJournalOptions = {
   readonly tailMs: number;
   /** Whether each read asks the store, so that no clock is trusted. */
   readonly areReadsStrict: boolean;
+  /** Throws while the whole journal is gone, which reads cannot tell from its end. */
+  readonly requirePresent?: () => void;
   readonly post: (message: FromThread) => void;
 };

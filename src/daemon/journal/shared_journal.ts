@@ -155,6 +155,7 @@ export function connectShared(
       ...{ log, elector, checkpoints, world, post },
       address: ownRpcAddress(configuration),
       tailMs: configuration.get(MasterKeys.journalTailerSleep),
+      requirePresent: () => watch.requirePresent(),
       areReadsStrict: configuration.get(MasterKeys.strictReads),
     });
     return {

@@ -286,7 +286,9 @@ async function add(
     const address = `${HOST}:${node.journalPort}`;
     const { leader } = await admin.look();
     const known = leader?.members.find((member) => member.address === address);
-    if (known?.isVoter !== true) await admin.addMember(address, READY_TIMEOUT_MS);
+    // With a shared journal, whoever runs takes part.
+    const hasJoined = known?.isVoter === true || (leader !== null && isShared(leader));
+    if (!hasJoined) await admin.addMember(address, READY_TIMEOUT_MS);
   } catch (error) {
     if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
   } finally {
