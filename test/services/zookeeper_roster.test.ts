@@ -88,6 +88,30 @@ describe("the roster of masters", { skip: why === null ? false : `NOT RUN: ${why
     await until(() => later.lost().length === 0);
   });
 
+  test("a dead standby is passed over, but a silent leader keeps its session", async (t) => {
+    const { add, chroot } = scene(t);
+    const [one, two] = [
+      await CutLine.to(servers.connectString),
+      await CutLine.to(servers.connectString),
+    ];
+    t.after(() => Promise.all([one.close(), two.close()]));
+    const a = await add("a:1");
+    await add("b:1", { connect: `${one.connectString}${chroot}` });
+    const c = await add("c:1", {
+      connect: `${two.connectString}${chroot}`,
+      sessionTimeoutMs: 4000,
+    });
+    const d = await add("d:1");
+    await until(() => seen(d) === "a:1 starting,b:1 starting,c:1 starting,d:1 starting");
+    one.cut();
+    await a.close();
+    await until(() => c.isChosenFor(0));
+    assert.deepEqual(c.lost(), ["b:1"]);
+    two.cut();
+    await until(() => d.isChosenFor(0));
+    assert.equal(c.isChosenFor(0), false);
+  });
+
   test("entries of the first format are read, unless they are of another journal", async (t) => {
     const { add, chroot } = scene(t);
     const fixture = readFileSync("test/fixtures/roster_entry_v1.json", "utf8");

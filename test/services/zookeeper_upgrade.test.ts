@@ -60,7 +60,7 @@ describe(`an upgrade from ${RELEASE} with ZooKeeper`, { skip }, () => {
     assert.ok(java.kind === "ready");
     await run("fs", "mkdir", path);
     const writers = [
-      new JavaWriter(java.classpath, `alluxio://${path}`, "CACHE_THROUGH", found),
+      new JavaWriter(java.classpath, path, "CACHE_THROUGH", found),
       await OwnWriter.start(cluster, path),
     ];
     const goOn = async () => {

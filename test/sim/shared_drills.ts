@@ -36,7 +36,10 @@ export class SharedDrills {
     const drills = {
       electionOutage: () => this.#electionOutage(),
       slowForAll: () => this.#slowForAll(),
-      ...(nodes.length > 2 && { unfitHeir: () => this.#unfitHeir() }),
+      ...(nodes.length > 2 && {
+        unfitHeir: () => this.#unfitHeir(),
+        deadHeir: () => this.#deadHeir(),
+      }),
     };
     const [name, drill] = random.pick(Object.entries(drills));
     await this.#pass(STALE_MS);
@@ -50,12 +53,26 @@ export class SharedDrills {
 
   /** The next in line is slow or cut off, since just now or for long, when the leader stops. */
   async #unfitHeir(): Promise<void> {
-    const { random, store, election, nodes } = this.#parts;
-    const next = nodes.find(({ address }) => address === election.candidates()[1]?.address);
-    if (next === undefined) throw new Violation("I8", `no standby stands: ${standingOf(nodes)}`);
+    const { random, store } = this.#parts;
+    const next = this.#next();
     store.links.set(next.name, random.pick([{ delayMs: SLOW_CALL_MS }, { failure: "before" }]));
     await this.#pass(random.pick([0, random.between(0, STALE_MS), 3 * STALE_MS]));
     await this.#stopLeader(PLANNED_STOP_MS);
+  }
+
+  /** The next in line has died, and its session is still there. */
+  async #deadHeir(): Promise<void> {
+    const next = this.#next();
+    next.crash("process");
+    await this.#stopLeader(PLANNED_STOP_MS);
+    this.#parts.restart(next);
+  }
+
+  #next(): SimNode {
+    const { election, nodes } = this.#parts;
+    const next = nodes.find(({ address }) => address === election.candidates()[1]?.address);
+    if (next === undefined) throw new Violation("I8", `no standby stands: ${standingOf(nodes)}`);
+    return next;
   }
 
   /** The opposite case: no standby is fit, and one must lead nevertheless. */

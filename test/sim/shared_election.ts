@@ -25,11 +25,13 @@ const PINGS_IN_SESSION = 4;
 /** Share of a session's time on which a master relies, since its clock may be too slow. */
 const TRUSTED_SHARE = 0.7;
 const DELAY_MAX_MS = 30;
+const ACCEPT_MS = 500;
 
 type Session = {
   readonly elector: VirtualElector;
   expiresMs: number;
   isAlive: boolean;
+  isAccepted: boolean;
   readiness: Readiness | null;
 };
 
@@ -77,7 +79,7 @@ export class VirtualElection {
   }
 
   open(elector: VirtualElector): Session {
-    const session = { elector, expiresMs: 0, isAlive: true, readiness: null };
+    const session = { elector, expiresMs: 0, isAlive: true, isAccepted: false, readiness: null };
     this.#electors.add(elector);
     this.#line.push(session);
     this.extend(session);
@@ -112,9 +114,8 @@ export class VirtualElection {
       this.#told = first;
       this.chosenCount += 1;
       this.scheduler.note(`${first.elector.lane.name} is chosen`);
-      this.scheduler.after(this.delayMs(), first.elector.lane, "chosen", () =>
-        first.elector.chosen(first),
-      );
+      this.#offer(first);
+      this.#passOver(first);
     }
     for (const elector of this.#electors) {
       if (!elector.lane.isAlive) this.#electors.delete(elector);
@@ -122,6 +123,32 @@ export class VirtualElection {
         elector.candidatesChanged(),
       );
     }
+  }
+
+  /** The first candidate is chosen once the servers have its acceptance. */
+  #offer(session: Session): void {
+    const { elector } = session;
+    this.scheduler.after(this.delayMs(), elector.lane, "offered", () => {
+      if (!session.isAlive || session.isAccepted) return;
+      this.ask(elector.lane, "accept", () => {
+        if (!session.isAlive || session.isAccepted) return;
+        session.isAccepted = true;
+        this.scheduler.after(this.delayMs(), elector.lane, "chosen", () => elector.chosen(session));
+      });
+      this.scheduler.after(RECONNECT_MS, elector.lane, "offer again", () => this.#offer(session));
+    });
+  }
+
+  /** Any other candidate removes the first one, unless that has accepted. */
+  #passOver(first: Session): void {
+    this.scheduler.after(ACCEPT_MS, null, "pass over", () => {
+      if (!first.isAlive || first.isAccepted) return;
+      for (const { elector } of this.#line.slice(1))
+        this.scheduler.after(0, elector.lane, "pass over", () =>
+          this.ask(elector.lane, "remove", () => first.isAccepted || this.close(first)),
+        );
+      this.#passOver(first);
+    });
   }
 
   /** Tells a candidate that it was chosen, although it was not. */

@@ -12,9 +12,9 @@ import type { Readiness } from "./elector.ts";
 
 /** A master counts as current for this long, besides its polling interval. */
 const CURRENT_MS = 5000;
-const TAKEOVER_MS_MIN = 1000;
-/** A takeover makes about eight calls to the store, one after the other. */
-const TAKEOVER_POLLS = 20;
+/** How long the store may be silent in a takeover: this time, or so many polls if that is longer. */
+const SILENCE_MS_MIN = 1000;
+const SILENCE_POLLS = 5;
 
 export class ReadinessTracker {
   readonly #currentMs: number;
@@ -26,8 +26,8 @@ export class ReadinessTracker {
   #isFailing = false;
   /** Duration of the last poll that found nothing. */
   #pollMs = 0;
-  /** Since when this master is chosen and current without leading. */
-  #takeoverSinceMs: number | null = null;
+  /** The last progress of its takeover; null while it has not been current since it was chosen. */
+  #progress: { readonly answerCount: number; readonly atMs: number } | null = null;
   #hasLed = false;
   #timeoutCount = 0;
 
@@ -70,7 +70,7 @@ export class ReadinessTracker {
   }
 
   chosen(): void {
-    this.#takeoverSinceMs = null;
+    this.#progress = null;
     this.#hasLed = false;
   }
 
@@ -91,17 +91,19 @@ export class ReadinessTracker {
   /**
    * Why a chosen master that does not lead yet yields now; null when it goes on.
    *
-   * One that was current may have lost the store just now, so its takeover has a timeout. That
-   * doubles each time, or masters on a store that is slow for all would yield for ever.
+   * One that was current may have lost the store just now, so it waits only so long for an answer.
+   * That time doubles, or masters on a store that is slow for all would yield for ever.
+   * @param answerCount calls that the store has answered so far
    */
-  reasonToYield(nowMs: number, isAnotherCurrent: boolean): string | null {
-    if (this.at(nowMs) === "current") this.#takeoverSinceMs ??= nowMs;
+  reasonToYield(nowMs: number, answerCount: number, isAnotherCurrent: boolean): string | null {
+    if (this.at(nowMs) === "current" && this.#progress?.answerCount !== answerCount)
+      this.#progress = { answerCount, atMs: nowMs };
     if (!isAnotherCurrent || this.#hasLed) return null;
-    if (this.#takeoverSinceMs === null) return "another master has caught up, and it has not";
+    if (this.#progress === null) return "another master has caught up, and it has not";
     const timeoutMs =
-      Math.max(TAKEOVER_MS_MIN, TAKEOVER_POLLS * this.#pollMs) * 2 ** this.#timeoutCount;
-    if (nowMs - this.#takeoverSinceMs <= timeoutMs) return null;
+      Math.max(SILENCE_MS_MIN, SILENCE_POLLS * this.#pollMs) * 2 ** this.#timeoutCount;
+    if (nowMs - this.#progress.atMs <= timeoutMs) return null;
     this.#timeoutCount += 1;
-    return `it could not take over within ${Math.round(timeoutMs)} ms`;
+    return `its takeover has stalled for ${Math.round(timeoutMs)} ms`;
   }
 }

@@ -252,14 +252,18 @@ export class SharedJournalLoop {
 
   /** Publishes the readiness, and yields if it is time. The loop may be waiting for the store. */
   #checkReadiness(): void {
-    const { elector, world } = this.#options;
+    const { elector, log, world } = this.#options;
     if (this.#isClosed) return;
     elector.publish(this.#readiness());
     if (this.#choice === null) return;
     const isAnotherCurrent = elector
       .candidates()
       .some(({ isSelf, readiness }) => !isSelf && readiness === "current");
-    const reason = this.#tracker.reasonToYield(world.clock.monotonicMs(), isAnotherCurrent);
+    const reason = this.#tracker.reasonToYield(
+      world.clock.monotonicMs(),
+      log.answerCount,
+      isAnotherCurrent,
+    );
     if (reason !== null) this.#giveUp(reason);
   }
 

@@ -28,6 +28,7 @@
  * @module
  */
 import { DecodeError } from "../../base/common/bytes.ts";
+import { decorated } from "../../base/common/decorated.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { LogIndex, Term } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
@@ -116,13 +117,30 @@ export class UfsLog {
   readonly #readAhead: ReadAhead;
   /** First indexes of known fences. They never change, so they need not be read again. */
   readonly #fences = new Set<LogIndex>();
+  #answerCount = 0;
 
   constructor(options: UfsLogOptions) {
-    this.#options = options;
+    const { store: plain, windowEntries } = options;
+    const store = decorated(plain, {
+      read: (name) => this.#counted(plain.read(name)),
+      list: (folder, after) => this.#counted(plain.list(folder, after)),
+      create: (name, bytes) => this.#counted(plain.create(name, bytes)),
+    });
+    this.#options = { ...options, store };
     this.#root = hex64(options.groupId);
-    const { store, windowEntries } = options;
     this.#windows = new Windows(store, this.#root, windowEntries);
     this.#readAhead = new ReadAhead(store, `${this.#root}/log`);
+  }
+
+  /** Number of calls that the store has answered, which tells a slow store from a silent one. */
+  get answerCount(): number {
+    return this.#answerCount;
+  }
+
+  async #counted<T>(call: Promise<T>): Promise<T> {
+    const result = await call;
+    this.#answerCount += 1;
+    return result;
   }
 
   logName(firstIndex: LogIndex): string {

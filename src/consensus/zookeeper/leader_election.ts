@@ -5,6 +5,9 @@
  * - A candidate is chosen when no node has a lower number than its own. Numbers rise, so it stays
  *   chosen until its node is gone: with its session, by {@link LeaderElection.resign}, or because
  *   somebody removed it.
+ * - It first *accepts*, by a write to its node. Until then the others may remove that node, so a
+ *   dead standby holds up nobody for its session. Candidates without an entry in the roster may be
+ *   of a release that does not accept, and are never removed.
  * - Each candidate watches the whole list, not only its predecessor as in the usual recipe, because
  *   every master shows the candidates. With a few masters that causes no flood of requests.
  * - *A lost connection* has no effect while the session lives. *An expired session* ends the
@@ -48,6 +51,7 @@ export type ElectionEvent =
   | { readonly kind: "zookeeperSessionEnded"; readonly reason: string }
   | { readonly kind: "standing"; readonly node: string }
   | { readonly kind: "predecessorRemoved"; readonly node: string }
+  | { readonly kind: "passedOver"; readonly address: string }
   | { readonly kind: "chosen"; readonly node: string }
   | { readonly kind: "deposed"; readonly reason: string }
   | { readonly kind: "announced"; readonly path: string }
@@ -88,6 +92,8 @@ type Candidacy = {
   /** Called to resolve the calls of `resign`. */
   resigning: (() => void)[];
   contestants: ReadonlyMap<string, Contestant>;
+  /** The node whose acceptance was awaited last. */
+  awaited: string | null;
   /** The readiness that this session has written to the roster. */
   published: Readiness | null;
   /** Whether the servers deny this session access to the roster. */
@@ -96,6 +102,10 @@ type Candidacy = {
 
 /** Older sessions have expired on the servers, too, since these granted so many new ones. */
 const FORMER_SESSIONS_MAX = 16;
+/** How long the first candidate has to accept. */
+const ACCEPT_MS = 500;
+/** The version of a node that was never written. */
+const UNACCEPTED = 0;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 5000;
 const ANNOUNCE_PAUSE_MIN_MS = 20;
@@ -296,6 +306,7 @@ export class LeaderElection implements Elector {
       isChosen: false,
       resigning: [],
       contestants: new Map(),
+      awaited: null,
       published: null,
       isRosterRefused: false,
     };
@@ -448,17 +459,46 @@ export class LeaderElection implements Elector {
       [...roster.keys()].filter((address) => !contestants.some((each) => each.address === address)),
     );
     if (candidacy.resigning.length > 0) return;
+    const [first] = contestants;
     const at = contestants.findIndex(({ name }) => name === candidacy.node);
     if (at === -1) {
       this.#depose(candidacy, "somebody removed its node from ZooKeeper");
       candidacy.node = null;
       await this.#withdraw(candidacy);
-    } else if (at === 0 && !candidacy.isChosen) this.#choose(candidacy);
+    } else if (at === 0) await this.#accept(candidacy);
+    else if (first !== undefined && roster.get(first.address)?.session === first.session)
+      void this.#passOver(candidacy, first); // it handles ZooKeeper's errors
   }
 
-  #choose(candidacy: Candidacy): void {
-    candidacy.isChosen = true;
+  /** Removes the node of the first candidate, unless that accepts in time. */
+  async #passOver(candidacy: Candidacy, { name, address }: Contestant): Promise<void> {
+    if (candidacy.awaited === name) return;
+    candidacy.awaited = name;
+    await this.#pauses.wait(ACCEPT_MS);
+    if (this.#isClosed) return;
+    try {
+      await candidacy.keeper.delete(`${this.#options.electionPath}/${name}`, UNACCEPTED);
+      this.#options.onEvent?.({ kind: "passedOver", address });
+    } catch (error) {
+      if (!isZooKeeperError(error)) throw error;
+      if (error.code !== "CONNECTIONLOSS") return;
+      candidacy.awaited = null;
+      candidacy.news.open();
+    }
+  }
+
+  async #accept(candidacy: Candidacy): Promise<void> {
+    if (candidacy.isChosen) return;
+    const { keeper } = candidacy;
     const node = `${this.#options.electionPath}/${candidacy.node}`;
+    try {
+      await keeper.setData(node, encodeAddress(this.#options.address));
+    } catch (error) {
+      if (isZooKeeperError(error, "NONODE")) return; // it was too late, and the next look sees that
+      throw error;
+    }
+    if (this.#isClosed || !isLiving(keeper) || candidacy.resigning.length > 0) return;
+    candidacy.isChosen = true;
     this.#options.onEvent?.({ kind: "chosen", node });
     this.#call((listener) => listener.onChosen());
   }

@@ -116,6 +116,7 @@ const ELECTION_LEVELS = {
   deposed: "warn",
   electionFailing: "warn",
   rosterRefused: "warn",
+  passedOver: "warn",
 } as const;
 
 function electorOf(
