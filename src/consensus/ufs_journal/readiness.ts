@@ -12,7 +12,7 @@ import type { Readiness } from "./elector.ts";
 
 /** A master counts as current for this long, besides its polling interval. */
 const CURRENT_MS = 5000;
-/** How long the store may be silent in a takeover: this time, or so many polls if that is longer. */
+/** In a takeover the store may be silent for this time, or for so many polls if that is longer. */
 const SILENCE_MS_MIN = 1000;
 const SILENCE_POLLS = 5;
 
