@@ -41,6 +41,7 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
   let files: FileSystem;
   let dir: string;
   let driver: ChildProcess;
+  let metricsPort: string | undefined;
   const children: ChildProcess[] = [];
   const text = async (path: string) => Buffer.from(await files.readFile(path)).toString();
 
@@ -49,6 +50,9 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     const words = [
       kind,
       `-Dalluxio.work.dir=${dir}`,
+      ...["enabled=true", "bind.host=127.0.0.1", "port=0"].map(
+        (one) => `-Dalluxio.fuse.web.${one}`,
+      ),
       `-Dalluxio.master.rpc.addresses=${cluster.masters.join()}`,
     ];
     const child = spawn(process.execPath, [program, ...words], {
@@ -62,6 +66,7 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     });
     await cluster.until(`${kind} has started`, () => {
       assert.equal(child.exitCode, null, log);
+      if (kind === "csi") metricsPort = /metricsServed port=(\d+)/.exec(log)?.[1];
       return /\bstarted\b/.test(log);
     });
     return child;
@@ -176,6 +181,15 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     await files.writeFile("/outside/secret", "x");
     const read = readFile(`/proc/self/fd/${directory.fd}/secret`).finally(() => directory.close());
     await assert.rejects(read, { code: "ENOENT" });
+  });
+
+  test("the driver serves the metrics of its mounts", async (t) => {
+    await files.createDirectory("/watched");
+    await stage(t, "watched", { attributes: mapOf({ path: "/watched" }) });
+    await cluster.until("the volume has series", async () => {
+      const page = await fetch(`http://127.0.0.1:${metricsPort}/metrics/prometheus/`);
+      return /^Rockpool_BufferBytes\{volume="\/watched \w{8}"\} \d+$/m.test(await page.text());
+    });
   });
 
   test("only what the driver has provisioned is reused or deleted", async () => {
