@@ -20,6 +20,7 @@ import { SSE_S3 } from "../base/common/encryption.ts";
 import { ignoring, isRockpoolError, RockpoolError } from "../base/common/errors.ts";
 import type { WorkerNetAddress } from "../base/common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../base/common/limits.ts";
+import { xattrOfEncoding } from "../base/common/object_headers.ts";
 import { parsePath } from "../base/common/path.ts";
 import { byOwnership } from "../base/common/placement.ts";
 import { Semaphore, Semaphores } from "../base/world/concurrency.ts";
@@ -403,7 +404,12 @@ export class FileSystem {
     options: CreateFileOptions = {},
   ): Promise<void> {
     const { signal } = options;
-    const create = (lease: LeaseOptions) => this.createFile(path, { ...options, ...lease });
+    const create = (lease: LeaseOptions) => {
+      const shown =
+        options.isRewrite && typeof content !== "string" ? xattrOfEncoding(content) : [];
+      const xattr = new Map([...shown, ...(options.xattr ?? [])]);
+      return this.createFile(path, { ...options, xattr, ...lease });
+    };
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 
