@@ -37,7 +37,12 @@ import {
 } from "./s3_copy_notes.ts";
 import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
-import { headerFields, nullIfRefused, withAcceptedHeaders } from "./s3_header_fields.ts";
+import {
+  headerFields,
+  nullIfRefused,
+  withAcceptedHeaders,
+  withUsableKey,
+} from "./s3_header_fields.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
@@ -283,19 +288,21 @@ export class S3Bucket {
       original.lengthBytes > PART_BYTES_MIN &&
       etagsIn(look.found).formerEtags.length > 0;
     const isNoted = look !== null && (changes || renews);
-    const copy = (notes: CopyFields, over: Replaces) => {
+    const copyWith = (encryption: typeof own, notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
       return this.#copyOver(over, (onTarget) =>
         copyOfVersion(this, { key: from, etag }, (onOriginal) =>
           this.#copy(
             from,
             to,
-            { ...this.#sealed(own), ...notes, ...onTarget, ...onOriginal },
+            { ...this.#sealed(encryption), ...notes, ...onTarget, ...onOriginal },
             confirmEach,
           ),
         ),
       );
     };
+    const copy = (notes: CopyFields, over: Replaces) =>
+      withUsableKey(this.#at(to), own, (encryption) => copyWith(encryption, notes, over));
     const made = await copy(isNoted ? notesBy(look) : {}, replaces);
     if (own === undefined) this.noteWithoutKey(made);
     if (isNoted || made === etag || made === "") return made;
@@ -404,11 +411,12 @@ export class S3Bucket {
   /** Begins an upload that will be a copy of an object, with its metadata and own encryption. */
   async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
     const look = await this.#look(from, etag);
-    const sealed = this.#sealed(ownEncryptionOf(look));
     const tags = Number(look.headers[TAG_COUNT]) > 0 ? await this.tags(from) : null;
     const headers = tags === null ? NO_HEADERS : new Map([[TAGGING, taggingOf(tags)]]);
     const fields = notesForCopy(look, etag) ?? fieldsForCopy(look);
-    return this.begin(to, maker, headers, { ...fields, ...sealed });
+    return withUsableKey(this.#at(to), ownEncryptionOf(look), (encryption) =>
+      this.begin(to, maker, headers, { ...fields, ...this.#sealed(encryption) }),
+    );
   }
 
   /**
@@ -601,7 +609,7 @@ export class S3Bucket {
     headers = NO_HEADERS,
     notes: Partial<CreateMultipartUploadCommandInput> = {},
   ): Promise<string> {
-    const { UploadId } = await withAcceptedHeaders(headers, (accepted) => {
+    const { UploadId } = await withAcceptedHeaders(this.#at(key), headers, (accepted) => {
       const fields = headerFields(accepted, this.traits);
       const given = { ...fields.Metadata, ...notes.Metadata };
       const marked = { ...given, [MAKER]: maker };

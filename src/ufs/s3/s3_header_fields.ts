@@ -2,6 +2,8 @@
  * Converts an object's headers from a store's answers, and to the SDK's requests.
  * @module
  */
+import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import { messageOf } from "../../base/common/errors.ts";
 import {
   CONTENT_HEADERS,
   isEncryptionHeader,
@@ -77,10 +79,41 @@ const isRefusal = (error: unknown) => isFinal(error) && REFUSALS.includes(error.
 export const nullIfRefused = (error: unknown) => (isRefusal(error) ? null : Promise.reject(error));
 
 /**
- * The bytes matter more: a refused write is repeated without tags, and then without headers. It is
- * never repeated without its encryption.
+ * A copy or next version keeps the KMS key of its original if the credentials may encrypt with
+ * that. Otherwise it gets the encryption of the mount or the bucket, with a warning.
+ * @param place that of the new object
  */
-export async function withAcceptedHeaders<T>(
+export async function withUsableKey<T>(
+  place: string,
+  inherited: ServerEncryption | undefined,
+  send: (encryption: ServerEncryption | undefined) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send(inherited);
+  } catch (error) {
+    if (!usesKms(inherited) || !isRefusal(error)) throw error;
+    const result = await send(undefined);
+    const message = `${place} does not keep the KMS key ${inherited?.keyId ?? "of its original"}: ${messageOf(error)}`;
+    process.emitWarning(message, { code: "ROCKPOOL_KMS_KEY_REFUSED" });
+    return result;
+  }
+}
+
+/**
+ * The bytes matter more: a refused write is repeated without tags, and then without headers. Only
+ * if it fails even so is the inherited key given up.
+ */
+export function withAcceptedHeaders<T>(
+  place: string,
+  headers: ObjectHeaders,
+  send: (headers: ObjectHeaders) => Promise<T>,
+): Promise<T> {
+  return withUsableKey(place, encryptionIn(headers), (encryption) =>
+    withFewerHeaders(encryption ? headers : withoutHeaders(headers, isEncryptionHeader), send),
+  );
+}
+
+async function withFewerHeaders<T>(
   headers: ObjectHeaders,
   send: (headers: ObjectHeaders) => Promise<T>,
 ): Promise<T> {
@@ -94,7 +127,7 @@ export async function withAcceptedHeaders<T>(
     if (!isRefusal(error) || isPlain) throw error;
     if (!headers.has(TAGGING))
       return send(withoutHeaders(headers, (name) => !isEncryptionHeader(name)));
-    return withAcceptedHeaders(
+    return withFewerHeaders(
       withoutHeaders(headers, (name) => name === TAGGING),
       send,
     );

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import {
+  ENCRYPTION,
+  encodingIn,
+  forNewContent,
+  META,
+  xattrOfEncoding,
+} from "../../base/common/object_headers.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 
@@ -63,3 +71,41 @@ test("a rename looks for a KMS key only where an ETag is not known to be a diges
   const [[external = 0, known = 0], again] = [await looksOf("a", "b"), await looksOf("b", "c")];
   assert.deepEqual([external - known, again], [1, [known, known]]);
 });
+
+test("a rewrite keeps metadata that is not of its bytes, and an encoding that they show", () => {
+  const others = ["team", "git-hash", "commit-sha1", "image-digest", "config_hash", "input-etag"];
+  const own = ["sha256", "content-md5", "gcsfuse_mtime", "checksum-sha-256", "s3cmd-attrs"];
+  const headers = new Map([...others, ...own].map((name) => [META + name, "x"]));
+  headers.set("content-encoding", "gzip");
+  const keptFor = (bytes: Uint8Array) => {
+    const encoding = encodingIn(Object.fromEntries(xattrOfEncoding(bytes)));
+    const kept = forNewContent(headers, { isRewrite: true, encoding });
+    return [...kept.keys()].map((name) => name.replace(META, ""));
+  };
+  assert.deepEqual(keptFor(Buffer.from("plain")), others);
+  assert.deepEqual(keptFor(gzipSync("packed")), [...others, "content-encoding"]);
+});
+
+for (const isUsable of [true, false])
+  test(`an inherited KMS key is ${isUsable ? "kept" : "given up with a warning if it is refused"}`, async (t) => {
+    const { s3, store } = await started(t);
+    const warn = t.mock.method(process, "emitWarning", () => {});
+    const keyId = `${ENCRYPTION}-aws-kms-key-id`;
+    const own = new Map([
+      [ENCRYPTION, "aws:kms"],
+      [keyId, "partner"],
+      ["cache-control", "none"],
+    ]);
+    let sent: unknown;
+    s3.gate = ({ method, headers }) => {
+      if (method === "PUT") sent = [headers[keyId], headers["cache-control"]];
+      return keyId in headers && !isUsable ? { status: 403, code: "AccessDenied" } : null;
+    };
+    const options = { key: "k", replaces: false, headers: { own, inherits: false } };
+    await store.publish({ kind: "inline", bytes: Buffer.from("x") }, "/f", options);
+    assert.deepEqual(sent, [isUsable ? "partner" : undefined, "none"]);
+    const warnings = warn.mock.calls.filter((call) =>
+      /KMS key partner/.test(`${call.arguments[0]}`),
+    );
+    assert.equal(warnings.length, isUsable ? 0 : 1);
+  });

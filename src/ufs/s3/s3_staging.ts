@@ -157,7 +157,10 @@ export class Publication {
   }
 
   #request(replaces: Replaces): Promise<string> {
-    return withAcceptedHeaders(this.#headers, (headers) => this.#requestWith(replaces, headers));
+    const place = `${this.#bucket.uri}/${this.#key}`;
+    return withAcceptedHeaders(place, this.#headers, (headers) =>
+      this.#requestWith(replaces, headers),
+    );
   }
 
   async #requestWith(replaces: Replaces, headers: ObjectHeaders): Promise<string> {

@@ -212,7 +212,7 @@ export class S3Writer implements UfsWriter {
   async #put(bytes: Uint8Array): Promise<void> {
     const { replaces, confirm, headers = NO_HEADERS } = this.#finish;
     if (replaces)
-      return withAcceptedHeaders(headers, (some) =>
+      return withAcceptedHeaders(`${this.#bucket.uri}/${this.#key}`, headers, (some) =>
         this.#bucket.put(this.#key, bytes, confirm, some),
       );
     await confirm?.();
