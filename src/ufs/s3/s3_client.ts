@@ -47,6 +47,7 @@ import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
+import { StoreFeature } from "./s3_mode.ts";
 import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
@@ -105,8 +106,8 @@ export class S3Bucket {
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
   readonly #integrity: Readonly<Record<"objects" | "parts", BodyIntegrity>>;
-  #knowsCopyConditions = true;
-  #knowsRemovalConditions = true;
+  readonly #copyConditions: StoreFeature;
+  readonly #removalConditions: StoreFeature;
   /** False once a copy of the same bytes had another etag. */
   #areEtagsDigests = true;
   /** An object with a KMS key never has the ETag of one without, since only that is a digest. */
@@ -122,6 +123,8 @@ export class S3Bucket {
     const integrityOf = (subject: string) =>
       new BodyIntegrity((options.dialect ?? null) === null, subject, options.onModeChange);
     this.#integrity = { objects: integrityOf("object"), parts: integrityOf("part") };
+    this.#copyConditions = new StoreFeature("copyConditions", options.onModeChange);
+    this.#removalConditions = new StoreFeature("removalConditions", options.onModeChange);
     this.#loaded = load(options);
     this.#loaded.catch(() => {}); // thrown by each call
   }
@@ -349,14 +352,14 @@ export class S3Bucket {
     replaces: Replaces,
     send: (condition: CopyFields) => Promise<string>,
   ): Promise<string> {
-    if (replaces !== "anything" && this.#knowsCopyConditions)
+    if (replaces !== "anything" && this.#copyConditions.isUsed)
       try {
         return await send(conditionOf(replaces));
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
         const made = await send({});
         // It was the condition that the store refused. Some know only the one for new objects.
-        if (replaces === "nothing") this.#knowsCopyConditions = false;
+        if (replaces === "nothing") this.#copyConditions.avoid(error);
         return made;
       }
     return send({});
@@ -493,14 +496,14 @@ export class S3Bucket {
           ),
         ),
       ).then(() => true);
-    if (this.#knowsRemovalConditions && etag !== "")
+    if (this.#removalConditions.isUsed && etag !== "")
       try {
         return await ask({ IfMatch: `"${etag}"` });
       } catch (error) {
         if (error instanceof S3Error && error.http === 412) return false;
         if (!isUnknownCall(error)) throw error;
         await ask({});
-        this.#knowsRemovalConditions = false;
+        this.#removalConditions.avoid(error);
         return true;
       }
     return ask({});

@@ -26,6 +26,7 @@ import {
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { hasEncryptionMark } from "./s3_encryption.ts";
 import { fileOf } from "./s3_known.ts";
+import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 import { OriginalChanged, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import type { Original, Replaces, S3Object } from "./s3_types.ts";
 
@@ -68,10 +69,11 @@ function noteOf(from: string, to: string): string {
 export class S3Copier {
   readonly #bucket: S3Bucket;
   readonly #partBytes: number;
-  #copiesParts = true;
+  readonly #partCopies: StoreFeature;
 
   /** @param partBytes objects larger than this are copied in parts of this size */
-  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES) {
+  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES, onModeChange?: OnModeChange) {
+    this.#partCopies = new StoreFeature("partCopies", onModeChange);
     this.#bucket = bucket;
     this.#partBytes = partBytes;
   }
@@ -173,7 +175,7 @@ export class S3Copier {
     uploadId: string,
     object: S3Object,
   ): Promise<readonly S3Part[]> {
-    if (this.#copiesParts && object.lengthBytes > 0 && !isMisread(from))
+    if (this.#partCopies.isUsed && object.lengthBytes > 0 && !isMisread(from))
       try {
         const parts: S3Part[] = [];
         const isWhole = object.lengthBytes <= this.#partBytes;
@@ -187,7 +189,7 @@ export class S3Copier {
       } catch (error) {
         // Google Cloud Storage and others do not know this call.
         if (!isUnknownCall(error)) throw error;
-        this.#copiesParts = false;
+        this.#partCopies.avoid(error);
       }
     return this.#sendParts(from, to, uploadId, object);
   }

@@ -54,4 +54,4 @@ test("one passing 400 changes nothing", async (t) =>
   assert.equal(await upload(t, (count) => (count === 1 ? 400 : null)), "sdk lean sdk lean lean"));
 
 test("a store that takes only the SDK's parts gets no others after two refusals", async (t) =>
-  assert.equal(await upload(t, () => 403), "sdk lean sdk lean sdk (partSender: sdk) sdk"));
+  assert.equal(await upload(t, () => 403), "sdk lean sdk lean sdk (directParts: avoided) sdk"));

@@ -12,7 +12,7 @@ import { uriEncode } from "../../base/common/uri_encode.ts";
 import type { ResponseHead } from "../lean_connection.ts";
 import { type BodyIntegrity, UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
 import { BODY_HASH } from "./s3_lean_signer.ts";
-import { FALLBACK_MS, type OnModeChange, StoreMode } from "./s3_mode.ts";
+import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 import { type Sent, type Template, Templates } from "./s3_template.ts";
 import type { UploadBody } from "./upload_body.ts";
 
@@ -40,10 +40,10 @@ export class LeanParts {
   #isSecure = false;
   #refusalCount = 0;
   /** Each part would be sent twice to a store that takes only those of the SDK. */
-  readonly #sender: StoreMode<"direct" | "sdk">;
+  readonly #direct: StoreFeature;
 
   constructor(client: S3Client, onRequest = () => {}, onModeChange?: OnModeChange) {
-    this.#sender = new StoreMode<"direct" | "sdk">("partSender", "direct", onModeChange);
+    this.#direct = new StoreFeature("directParts", onModeChange);
     this.#templates = new Templates(client);
     this.#onRequest = onRequest;
     client.middlewareStack.add(
@@ -66,7 +66,7 @@ export class LeanParts {
 
   async send(part: LeanPart, integrity: BodyIntegrity, bySdk: () => Promise<Answer>) {
     const template = this.#template;
-    if (template === null || this.#sender.value === "sdk") return bySdk();
+    if (template === null || !this.#direct.isUsed) return bySdk();
     const isUnsigned = this.#isSecure && integrity.mayBeUnsigned;
     // The SDK's own attempt reports what is wrong.
     const head = await this.#put(template, part, isUnsigned).catch(() => null);
@@ -84,7 +84,7 @@ export class LeanParts {
     this.#template = null;
     const answer = await bySdk();
     if (isRefusal && ++this.#refusalCount >= REFUSALS_MAX)
-      this.#sender.set("sdk", `The store has answered with ${head.status}`, FALLBACK_MS);
+      this.#direct.avoid(`status ${head.status}`);
     return answer;
   }
 

@@ -19,6 +19,7 @@ import type { ResponseHead } from "../lean_connection.ts";
 import type { StoreClock } from "../store_clock.ts";
 import { bare, type Listed } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
+import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 import type { Pin, PlacedRange } from "./s3_pinned_read.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
 import { type ObjectRequest, type Sent, type Template, Templates } from "./s3_template.ts";
@@ -34,9 +35,15 @@ export class LeanReads {
   readonly #onRequest: () => void;
   #template: Template | null = null;
   #lists = true;
-  #readsInPlace = true;
+  readonly #inPlace: StoreFeature;
 
-  constructor(client: S3Client, clock: StoreClock, onRequest = () => {}) {
+  constructor(
+    client: S3Client,
+    clock: StoreClock,
+    onRequest = () => {},
+    onModeChange?: OnModeChange,
+  ) {
+    this.#inPlace = new StoreFeature("directRanges", onModeChange);
     this.#onRequest = onRequest;
     this.#templates = new Templates(client);
     this.#clock = clock;
@@ -59,7 +66,7 @@ export class LeanReads {
   /** Receives a range of one version in place. @returns how many of its first bytes have come */
   async getInto(key: string, { into, first, etag }: PlacedRange, pin: Pin): Promise<number> {
     const template = this.#template;
-    if (!template?.direct || !this.#readsInPlace) return 0;
+    if (!template?.direct || !this.#inPlace.isUsed) return 0;
     const { signal, lengthBytes, onRetried } = pin;
     const span = `${first}-${first + into.length - 1}`;
     const conditions = { range: `bytes=${span}`, "if-match": `"${etag}"` };
@@ -71,7 +78,7 @@ export class LeanReads {
       if (THROTTLED.includes(status)) onRetried();
       // Each range of a store that answers in chunks, or by HTTP/1.0, would be requested twice.
       if (status === 0 || (status === 206 && !headers.has("content-length")))
-        this.#readsInPlace = false;
+        this.#inPlace.avoid("a range in chunks, or by HTTP/1.0");
       const isRange = headers.get("content-range") === range;
       if (!isRange || bare(headers.get("etag")) !== etag) return false;
       pin.onHeaders?.(headers);

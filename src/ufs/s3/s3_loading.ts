@@ -95,7 +95,7 @@ export async function load(options: S3Options): Promise<Loaded> {
   if (attemptsMax > 1) retryWhileThrottled(client);
   const clock = new StoreClock();
   readDates(client, clock);
-  const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest);
+  const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest, options.onModeChange);
   return {
     sdk,
     client,

@@ -3,6 +3,7 @@
  * since the error behind it may have been a passing one. Every change is reported.
  * @module
  */
+import { messageOf } from "../../base/common/errors.ts";
 
 /** A store that keeps refusing costs one repeated request in this time. */
 export const FALLBACK_MS = 10 * 60_000;
@@ -34,5 +35,23 @@ export class StoreMode<Value extends string> {
     if (value === this.#value) return;
     this.#value = value;
     this.#onChange({ mode: this.#name, value, reason });
+  }
+}
+
+/** Something that a store is taken to support, except for a while after it has refused it. */
+export class StoreFeature {
+  readonly #mode: StoreMode<"used" | "avoided">;
+
+  constructor(name: string, onChange?: OnModeChange) {
+    this.#mode = new StoreMode<"used" | "avoided">(name, "used", onChange);
+  }
+
+  get isUsed(): boolean {
+    return this.#mode.value === "used";
+  }
+
+  /** @param refusal the store's error, or a description of its answer */
+  avoid(refusal: unknown): void {
+    this.#mode.set("avoided", `The store has answered: ${messageOf(refusal)}`, FALLBACK_MS);
   }
 }

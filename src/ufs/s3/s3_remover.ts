@@ -14,6 +14,7 @@ import {
 } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";
 import type { ListedKey } from "./s3_listing.ts";
+import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 
 const ATTEMPTS_MAX = 4;
 const PAUSE_MIN_MS = 100;
@@ -21,12 +22,14 @@ const LOOKS_AT_ONCE = 16;
 
 export class S3Remover {
   readonly #bucket: ObjectBucket;
-  #worksInBulk: boolean;
-  #knowsConditions = true;
+  /** Null for a store that is known to lack it. */
+  readonly #bulk: StoreFeature | null;
+  readonly #conditions: StoreFeature;
 
-  constructor(bucket: ObjectBucket, worksInBulk = true) {
+  constructor(bucket: ObjectBucket, worksInBulk = true, onModeChange?: OnModeChange) {
     this.#bucket = bucket;
-    this.#worksInBulk = worksInBulk;
+    this.#bulk = worksInBulk ? new StoreFeature("bulkRemovals", onModeChange) : null;
+    this.#conditions = new StoreFeature("bulkRemovalConditions", onModeChange);
   }
 
   /** Removes objects, in whatever version they are. */
@@ -63,13 +66,13 @@ export class S3Remover {
   async #removeSome(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const versions = objects.filter(({ etag }) => etag !== null);
     const keepsConditions = versions.length === 0 || this.#bucket.traits.deletesVersionsInBulk;
-    if (this.#worksInBulk && keepsConditions && objects.length > 1)
+    if (this.#bulk?.isUsed && keepsConditions && objects.length > 1)
       try {
         return await this.#repeatInBulk(objects, confirm);
       } catch (error) {
         // Older stores do not know the call, or expect another checksum.
         if (!isUnknownCall(error)) throw error;
-        this.#worksInBulk = false;
+        this.#bulk.avoid(error);
       }
     const replaced: string[] = [];
     await forEachLimited(versions, LOOKS_AT_ONCE, async ({ key, etag }) => {
@@ -117,13 +120,13 @@ export class S3Remover {
         objects.map(({ key }) => ({ key, etag: null })),
         confirm,
       );
-    if (this.#knowsConditions && objects.some(({ etag }) => etag !== null && etag !== ""))
+    if (this.#conditions.isUsed && objects.some(({ etag }) => etag !== null && etag !== ""))
       try {
         return await this.#bucket.removeMany(objects, confirm);
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
         const left = await removeAnyVersion();
-        this.#knowsConditions = false; // it was the condition that the store refused
+        this.#conditions.avoid(error); // it was the condition that the store refused
         return left;
       }
     return removeAnyVersion();

@@ -142,7 +142,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
       const bucket = new S3Bucket(options);
       this.#bucket = bucket;
       this.#headers = new S3Headers(bucket, options.headerCache);
-      this.#mover = new S3Mover(bucket, new S3Copier(bucket, options.copyPartBytes));
+      this.#mover = new S3Mover(
+        bucket,
+        new S3Copier(bucket, options.copyPartBytes, options.onModeChange),
+      );
     } else {
       const { bucket } = store;
       this.#bucket = bucket;
@@ -151,7 +154,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const headers = this.#headers && { headers: this.#headers };
     this.capabilities = { paging: this, clock: this, objects: this, ...headers };
     this.type = store?.type ?? options.dialect?.type ?? "s3";
-    this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
+    this.#remover = new S3Remover(this.#bucket, options.removesInBulk, options.onModeChange);
     this.#root = keyOf(root);
     this.#parents = new S3Parents(this.#bucket, this.#root);
     this.#conditions = new S3Conditions(
