@@ -64,9 +64,21 @@ test("a dead name server delays one lookup, and then the last addresses answer",
   assert.deepEqual(await within(25, "b"), at("10.0.0.1"));
   assert.equal(running.length, 2);
   for (const lookup of running.splice(0)) await lookup.end(failure("EAI_AGAIN"));
-  assert.deepEqual(await within(25, "a"), at("10.0.0.1"));
+  assert.deepEqual(await answered("a", failure("EAI_AGAIN")), at("10.0.0.1"));
+});
+
+test("neither an earlier failure nor one dead name shortens the wait for a working server", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { resolver, running, answered } = manual();
+  await answered("a", at("10.0.0.1"));
+  void resolver.resolve("dead");
+  await pass(t, 750);
+  await answered("a", failure("EAI_AGAIN"));
+  await answered("b", at("10.0.0.9"));
+  const answer = resolver.resolve("a");
+  await pass(t, 40);
   await running.pop()?.end(at("10.0.0.2"));
-  assert.deepEqual(await answered("a", failure("EAI_AGAIN")), at("10.0.0.2"));
+  assert.deepEqual(await answer, at("10.0.0.2"));
 });
 
 test("requests spread over the addresses of the preferred family, in any order of the answers", async () => {

@@ -2,8 +2,8 @@
  * Resolves host names with the system's resolver, and keeps their last addresses.
  *
  * Every request looks its name up and waits for the answer, so the TTL is left to the system. The
- * last addresses answer only while the resolver fails: it has returned an error, or some lookup is
- * overdue. A dead name server thus delays a known name once, and briefly.
+ * last addresses answer only while the resolver fails: it has returned an error, or the lookup is
+ * overdue. While a dead name server keeps lookups overdue, the others hardly wait for it.
  *
  * Successive requests get a name's addresses in rotation, so that connections spread over them.
  * @module
@@ -30,8 +30,6 @@ type Known = {
   readonly addresses: Addresses;
   /** The first address of its last request. */
   lastFirst: string | null;
-  /** Whether its last lookup has failed or was overdue. */
-  isFailing: boolean;
 };
 
 function systemLookup(host: string): Promise<Addresses> {
@@ -63,7 +61,8 @@ export class Resolver {
   readonly #known = new BoundedMap<string, Known>(NAMES_MAX);
   /** The answer to all requests for a name until its lookup ends. */
   readonly #answers = new Map<string, Promise<Known>>();
-  #overdueCount = 0;
+  /** The overdue lookups that are running, and that no lookup has overtaken. */
+  readonly #overdue = new Set<Promise<Addresses>>();
   /** Apart, so that no caller waits behind lookups in the background. */
   readonly #threads = {
     first: new Semaphore(LOOKUPS_MAX - 2),
@@ -89,20 +88,20 @@ export class Resolver {
     const threads = last === undefined ? this.#threads.first : this.#threads.refresh;
     const fresh = threads.run(() => this.#refresh(host)).finally(() => this.#answers.delete(host));
     if (last === undefined) return fresh;
-    const isFailing = last.isFailing || this.#overdueCount > 0;
-    if (await settlesWithin(fresh, isFailing ? RECOVERY_MS : OVERDUE_MS)) return fresh;
+    const waitMs = this.#overdue.size > 0 ? RECOVERY_MS : OVERDUE_MS;
+    if (await settlesWithin(fresh, waitMs)) return fresh;
     mark("resolver.lastAddresses");
     return last;
   }
 
   async #refresh(host: string): Promise<Known> {
     const lookup = this.#lookUp(host);
-    const isOverdue = !(await settlesWithin(lookup, OVERDUE_MS));
+    // An answer shows that the name server works, and that the others' names are to blame.
+    if (await settlesWithin(lookup, OVERDUE_MS)) this.#overdue.clear();
+    else this.#overdue.add(lookup);
     const last = this.#known.get(host);
-    this.#overdueCount += Number(isOverdue);
     try {
-      const addresses = await lookup;
-      const known = { addresses, lastFirst: last?.lastFirst ?? null, isFailing: isOverdue };
+      const known = { addresses: await lookup, lastFirst: last?.lastFirst ?? null };
       this.#known.setNewest(host, known);
       return known;
     } catch (error) {
@@ -110,10 +109,9 @@ export class Resolver {
       const isDeleted = codeOf(error) === "ENOTFOUND";
       if (isDeleted) this.#known.delete(host);
       if (isDeleted || last === undefined) throw error;
-      last.isFailing = true;
       return last;
     } finally {
-      this.#overdueCount -= Number(isOverdue);
+      this.#overdue.delete(lookup);
     }
   }
 }
