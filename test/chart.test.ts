@@ -82,6 +82,7 @@ describe("the Helm chart", { skip }, () => {
       await cp(`test/fixtures/chart/values-${release}.yaml`, join(chart, "values.yaml"));
       for (const values of [
         {},
+        { workers: { dataMemory: "2Gi" } },
         { csi: { enabled: true } },
         { s3: { enabled: true, keysSecretName: "keys" } },
       ])
@@ -139,6 +140,11 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(await sizes({ workers: { readerProcesses: 0 } }), `1024 ${256 + 1024}Mi`);
     const properties = { "rockpool.data.memory": "128MB" };
     assert.equal(await sizes({ properties }), `128 ${256 + 4 * 16 + 128}Mi`);
+    const gibibyte = { "rockpool.data.memory": "1GiB" };
+    assert.equal(await sizes({ properties: gibibyte }), await sizes({}));
+    assert.equal(await sizes({ workers: { resources: { limits: null } } }), await sizes({}));
+    const fetches = { "rockpool.worker.fetch.memory": "1409MB" };
+    assert.equal(await sizes({ properties: fetches }), `2024 ${256 + 16 * 16 + 2024}Mi`);
     const resources = (kind: string) => ({
       workers: { resources: { [kind]: { memory: "400Mi" } } },
     });

@@ -1,3 +1,6 @@
+# Tells the templates which defaults these values have. Do not set it.
+valuesVersion: 2
+
 image:
   # Build it with deploy/Dockerfile and push it to your registry.
   repository: rockpool

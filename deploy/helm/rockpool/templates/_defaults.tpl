@@ -11,12 +11,12 @@ chart. So every template first adds the values that earlier charts lack. */}}
 {{- $_ := set .Values "properties" $flat }}
 {{- end }}
 
-{{/* Values without dataMemory are those of an earlier chart, whose defaults are now computed. */}}
+{{/* Values without a version are those of an earlier chart, whose defaults are now computed. */}}
 {{- define "rockpool.dropFormerDefaults" -}}
-{{- if not (hasKey .Values.workers "dataMemory") }}
+{{- if not .Values.valuesVersion }}
   {{- if not (int .Values.workers.readerProcesses) }}{{ $_ := unset .Values.workers "readerProcesses" }}{{ end }}
   {{- range list .Values.workers .Values.csi }}
-    {{- $requests := dig "resources" "requests" dict (. | default dict) }}
+    {{- $requests := ((.).resources).requests | default dict }}
     {{- if eq (get $requests "memory" | toString) "512Mi" }}{{ $_ := unset $requests "memory" }}{{ end }}
   {{- end }}
 {{- end }}

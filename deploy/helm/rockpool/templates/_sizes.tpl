@@ -11,16 +11,21 @@
 {{ add1 (div (mul .Values.workers.cacheGiB 11) 10) }}Gi
 {{- end }}
 
+{{/* The same for the size of a property, such as 512MB or 1GiB. */}}
+{{- define "rockpool.propertyMebibytes" -}}
+{{- regexReplaceAll "([KMGT])I?B?$" (toString . | upper | replace " " "") "${1}i" | trimSuffix "B" | include "rockpool.mebibytes" }}
+{{- end }}
+
 {{/* The budget of a process in MiB. Takes a list of the chart, the values of its part, and the MiB
 of its container's limit that others take. It leaves half of the rest to heaps. */}}
 {{- define "rockpool.budget" -}}
 {{- $part := index . 1 }}
 {{- $budget := include "rockpool.mebibytes" $part.dataMemory | int64 }}
-{{- with dig "limits" "memory" "" ($part.resources | default dict) }}
+{{- with (($part.resources).limits).memory }}
   {{- $budget = min $budget (div (sub (include "rockpool.mebibytes" . | int64) (last $)) 2) | max 64 }}
 {{- end }}
 {{- with get (first .).Values.properties "rockpool.data.memory" }}
-  {{- $budget = regexReplaceAll "([KMGT])B?$" (toString . | upper | replace " " "") "${1}i" | trimSuffix "B" | include "rockpool.mebibytes" }}
+  {{- $budget = include "rockpool.propertyMebibytes" . }}
 {{- end }}
 {{- $budget }}
 {{- end }}
@@ -37,8 +42,9 @@ budget, and its data threads if their number is set. */}}
 {{- define "rockpool.withRequest" -}}
 {{- $resources := deepCopy (first . | default dict) }}
 {{- $request := last . | int64 }}
-{{- with dig "limits" "memory" "" $resources }}{{ $request = min $request (include "rockpool.mebibytes" . | int64) }}{{ end }}
-{{- mergeOverwrite (dict "requests" (dict "memory" (printf "%dMi" $request))) $resources | toJson }}
+{{- with ($resources.limits).memory }}{{ $request = min $request (include "rockpool.mebibytes" . | int64) }}{{ end }}
+{{- $_ := set $resources "requests" (merge ($resources.requests | default dict) (dict "memory" (printf "%dMi" $request))) }}
+{{- toJson $resources }}
 {{- end }}
 
 {{- define "rockpool.mountBudget" -}}
@@ -54,7 +60,13 @@ budget, and its data threads if their number is set. */}}
 
 {{- define "rockpool.workerBudget" -}}
 {{- $cache := eq .Values.workers.medium "memory" | ternary (include "rockpool.cacheSize" . | include "rockpool.mebibytes") 0 }}
-{{- include "rockpool.budget" (list . .Values.workers $cache) }}
+{{- $budget := include "rockpool.budget" (list . .Values.workers $cache) | int64 }}
+{{- /* As in the worker itself, fetch memory beyond its share raises a budget that is not set. */}}
+{{- $fetch := get .Values.properties "rockpool.worker.fetch.memory" }}
+{{- if and $fetch (not (hasKey .Values.properties "rockpool.data.memory")) }}
+  {{- $budget = add $budget (sub (include "rockpool.propertyMebibytes" $fetch) (div (mul $budget 2) 5) | max 0) }}
+{{- end }}
+{{- $budget }}
 {{- end }}
 
 {{/* A cache in RAM counts as memory of its container, so the scheduler has to reserve it. */}}
@@ -68,16 +80,16 @@ budget, and its data threads if their number is set. */}}
 {{- else }}
   {{- /* A limit that covers the cache and a small worker is enough. */}}
   {{- $cache := include "rockpool.cacheSize" . | include "rockpool.mebibytes" | int64 }}
-  {{- with dig "limits" "memory" "" $resources }}
+  {{- with ($resources.limits).memory }}
     {{- $own = min $own (sub (include "rockpool.mebibytes" . | int64) $cache) | max 512 }}
   {{- end }}
-  {{- $resources = mergeOverwrite (dict "requests" (dict "memory" (printf "%dMi" (add $own $cache)))) $resources }}
+  {{- $_ := set $resources "requests" (merge ($resources.requests | default dict) (dict "memory" (printf "%dMi" (add $own $cache)))) }}
   {{- $request := include "rockpool.mebibytes" $resources.requests.memory | int64 }}
   {{- if le $request $cache }}
     {{- $request = add $request $cache }}
     {{- $resources = mergeOverwrite $resources (dict "requests" (dict "memory" (printf "%dMi" $request))) }}
   {{- end }}
-  {{- with dig "limits" "memory" "" $resources }}
+  {{- with ($resources.limits).memory }}
     {{- if lt (include "rockpool.mebibytes" . | int64) $request }}
       {{- fail (printf "workers.resources.limits.memory must cover the cache in RAM. Raise it to %dMi, or lower workers.cacheGiB" $request) }}
     {{- end }}

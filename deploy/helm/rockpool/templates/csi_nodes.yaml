@@ -53,8 +53,8 @@ spec:
         {{- /* The port has no TLS. */}}
         {{- if ne $.Values.security.tls "required" }}
             - -Dalluxio.fuse.web.enabled=true
-        {{- end }}
           ports: [{name: metrics, containerPort: 49999}]
+        {{- end }}
           env:
             - {name: ALLUXIO_LOCALITY_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: ALLUXIO_SECURITY_LOGIN_USERNAME, value: rockpool}
