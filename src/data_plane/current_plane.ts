@@ -8,7 +8,6 @@ import { DataPlane, type DataPlaneOptions } from "./data_plane.ts";
 
 /** Enough for the library's windows, and for the bytes that its writers keep. */
 export const CLIENT_BUDGET_BYTES = 512 * 1024 * 1024;
-/** Its share for replays still holds a block of the default size. */
 const SMALL_BUDGET_BYTES = 128 * 1024 * 1024;
 
 /** The test runners set the variable, for all processes that they start. */

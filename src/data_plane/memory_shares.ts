@@ -20,10 +20,14 @@ const SHARES = {
   edge: 4 / 5,
 };
 
+/** A block of the default size. With less, no large write could move to another worker. */
+const REPLAY_BYTES_MIN = 64 * 1024 * 1024;
+
 export type MemoryUse = keyof typeof SHARES;
 
 export function shareOf(use: MemoryUse, budgetBytes: number): number {
-  return Math.floor(SHARES[use] * budgetBytes);
+  const bytes = Math.floor(SHARES[use] * budgetBytes);
+  return use === "replay" ? Math.max(bytes, Math.min(budgetBytes, REPLAY_BYTES_MIN)) : bytes;
 }
 
 /** Counts the bytes of one use. Nobody waits for them: a caller that gets none does without. */

@@ -12,7 +12,7 @@ import { lengthOfAll, Payload, releaseAll } from "./payload.ts";
 import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
 
 /** The socket is not read while so much waits for the main thread. */
-const WAITING_BYTES_MAX = 512 * 1024;
+const WAITING_MAX = { bytes: 512 * 1024, reads: 256 };
 const KEEPALIVE_MS = 60_000;
 /** For all sockets of a thread. Its bytes are copied before any other read. */
 const SCRATCH = Buffer.allocUnsafeSlow(256 * 1024);
@@ -61,7 +61,12 @@ export class SocketRelay {
     if (socket?.destroyed) return;
     this.#waiting.push(dataPlane().pool.keep(bytes));
     if (this.#wantsData) this.#flush();
-    else if (lengthOfAll(this.#waiting) >= WAITING_BYTES_MAX) socket?.pause();
+    else if (this.#isFull) socket?.pause();
+  }
+
+  get #isFull(): boolean {
+    const waiting = this.#waiting;
+    return waiting.length >= WAITING_MAX.reads || lengthOfAll(waiting) >= WAITING_MAX.bytes;
   }
 
   /** Gives the main thread all that has been received. */

@@ -8,6 +8,7 @@
  */
 import { writeSync } from "node:fs";
 import { codeOf } from "../common/errors.ts";
+import { setNonBlocking } from "../world/node_internals.ts";
 import type { Timer, World } from "../world/ports.ts";
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
@@ -98,15 +99,11 @@ export class LogSink {
   }
 }
 
-type StreamWithHandle = { readonly _handle?: { setBlocking?: (isBlocking: boolean) => void } };
-
 /** Writes to a descriptor. If that is the standard output, a full pipe or terminal gives EAGAIN. */
 export function descriptorWriter(descriptor: number): LogSinkOptions["write"] {
-  // Node has no public call for this mode. Files have no handle.
-  const handle = descriptor === 1 ? (process.stdout as StreamWithHandle)._handle : undefined;
   return (bytes) => {
     // Set each time: the mode is shared with child processes, whose start resets it.
-    handle?.setBlocking?.(false);
+    if (descriptor === 1) setNonBlocking(process.stdout);
     return writeSync(descriptor, bytes);
   };
 }

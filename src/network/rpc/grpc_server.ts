@@ -8,11 +8,12 @@
 
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import { performance } from "node:perf_hooks";
-import type { Readable, Writable } from "node:stream";
+import type { Writable } from "node:stream";
 import * as grpc from "@grpc/grpc-js";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { RoundTrips } from "../../base/common/round_trips.ts";
+import { readOneAhead } from "../../base/world/node_internals.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import { guard, standingOf } from "../tls/door.ts";
@@ -262,12 +263,6 @@ function sinkOf(call: Writable): MessageSink {
     },
     write: (message, onTaken) => call.write(flattened(message), onTaken),
   };
-}
-
-/** There is no public way to set this. Without it, 16 messages are read ahead. */
-function readOneAhead(call: Readable): void {
-  const state = (call as { _readableState?: { highWaterMark: number } })._readableState;
-  if (state !== undefined) state.highWaterMark = 1;
 }
 
 function readRequest(

@@ -14,14 +14,13 @@ const EMPTY_WAIT_MS = 1;
 const PASSING = new Set(["EAGAIN", "EINTR", "ENOENT"]);
 
 export class BlockingReads implements DeviceReads {
-  readonly isOnThread = false;
   isOpen = true;
   readonly #descriptor: number;
   readonly #handlers: DeviceHandlers;
   readonly #buffer = Buffer.allocUnsafeSlow(REQUEST_BYTES_MAX);
   #isPaused = false;
-  /** A read cannot be cancelled, so its request waits here during a pause. */
-  #held: (() => void) | null = null;
+  /** A read cannot be cancelled, so one more request may come after a pause. */
+  #isReading = false;
 
   constructor(descriptor: number, handlers: DeviceHandlers) {
     this.#descriptor = descriptor;
@@ -29,20 +28,25 @@ export class BlockingReads implements DeviceReads {
     this.#read();
   }
 
+  get isOnThread(): boolean {
+    return this.#isReading;
+  }
+
   pause(): void {
     this.#isPaused = true;
   }
 
   resume(): void {
-    const held = this.#held;
-    [this.#isPaused, this.#held] = [false, null];
-    held?.();
+    this.#isPaused = false;
+    this.#read();
   }
 
   readonly #read = (): void => {
+    if (this.#isPaused || this.#isReading || !this.isOpen) return;
+    this.#isReading = true;
     read(this.#descriptor, this.#buffer, 0, REQUEST_BYTES_MAX, null, (error, count) => {
-      if (this.#isPaused) this.#held = () => this.#take(error, count);
-      else this.#take(error, count);
+      this.#isReading = false;
+      this.#take(error, count);
     });
   };
 

@@ -13,7 +13,7 @@ export type DeviceHandlers = {
 
 export interface DeviceReads {
   readonly isOpen: boolean;
-  /** Whether a data thread may still pass on requests, also after `pause`. */
+  /** Whether another thread may still pass on requests, also after `pause`. */
   readonly isOnThread: boolean;
   pause(): void;
   resume(): void;
