@@ -10,7 +10,8 @@ const LOGS = ".ci-output/logs";
 const TIMEOUT = ["--kill-after=10", "40m"];
 
 /** Where `.ci/run` installs that version of Node. */
-const folderOfNode = (major) => resolve(process.env.ROCKPOOL_CACHE ?? ".cache", `node${major}/bin`);
+const folderOfNode = (major) =>
+  resolve(process.env.ROCKPOOL_CACHE ?? ".cache", `npm-node${major}/node_modules/node/bin`);
 
 const commandOf = (suite) =>
   suite.command?.split(" ") ?? ["node", "scripts/process_tests.mjs", ...filesOf(suite)];

@@ -25,7 +25,8 @@ const OPERATIONS = [
 const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
 /** Each round waits for elections of stopped servers. `npm run test:services` does ten. */
 const TWO_ROUNDS = { ROCKPOOL_ROUNDS: "2" };
-const THREADS = { ROCKPOOL_THREADS: "2" };
+const DATA_PLANE = below("src", "data_plane/ base/world/node_ network/h2/ front_ends/fuse/kernel/");
+const processTests = (names) => `node scripts/process_tests.mjs ${below("test", names).join(" ")}`;
 
 /** In every run. */
 export const CORE = [
@@ -45,27 +46,36 @@ export const CORE = [
   { name: "processes", seconds: 770, files: ["test/process/"] },
   { name: "mounts", seconds: 250, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
-  // With data threads, as every host with four cores has them.
   {
-    name: "threads",
-    seconds: 750,
-    env: THREADS,
+    name: "data-paths",
+    seconds: 480,
     files: [
-      ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
-      ...below("test/process", "mount_recovery mount_signals mount_threads small_files"),
-      ...below("test/process", "overflow overwriting s3. tiers tls workers"),
+      ...below("test/process", "earlier edge_reads login mount. mount_hosts mount_recovery"),
+      ...below("test/process", "mount_signals mount_threads s3. small_files tls workers"),
     ],
   },
   { name: "upgrades", seconds: 540, files: UPGRADES },
   { name: "java-client", seconds: 340, files: ["test/interop/"] },
   { name: "write-counts", seconds: 80, files: ["test/services/write_counts"] },
   // These depend most on the internals of Node.
+  ...[22, 24, 26].map((node) => ({
+    name: `bytes-on-node-${node}`,
+    seconds: 30,
+    node,
+    command: processTests("process/byte_paths process/thread_connections"),
+  })),
+  {
+    name: "bytes-on-public-apis",
+    seconds: 30,
+    env: { ROCKPOOL_NODE_INTERNALS: "false" },
+    command: processTests("process/byte_paths"),
+  },
   {
     name: "node-24",
     seconds: 60,
     node: 24,
     command:
-      "node scripts/unit.mjs src/network/h2 src/network/tls src/base/kernels src/consensus/journal/codec src/data_plane",
+      "node scripts/unit.mjs src/network/h2 src/network/tls src/base/kernels src/consensus/journal/codec src/data_plane src/base/world/node_probes",
   },
   // The files of "upgrades" differ from those of each release, because they gain that release.
   {
@@ -97,6 +107,29 @@ export const ROTATION = [
     watches: PACKAGE,
   })),
   {
+    name: "two-cores",
+    seconds: 240,
+    env: { ROCKPOOL_CORES: "2" },
+    command: processTests(
+      "smoke/ process/byte_paths process/mount.test process/s3.test process/tls",
+    ),
+    watches: DATA_PLANE,
+  },
+  {
+    name: "public-apis",
+    seconds: 200,
+    env: { ROCKPOOL_NODE_INTERNALS: "false" },
+    command: processTests("process/mount.test process/mount_recovery process/tls"),
+    watches: DATA_PLANE,
+  },
+  {
+    name: "cache-space",
+    seconds: 270,
+    files: below("test/process", "copies load_jobs overflow overwriting tiers"),
+    watches: below("src", "worker/store/ master/leader/replication/ client/write/"),
+  },
+  { name: "memory", seconds: 80, files: ["test/process/memory_bounds"], watches: DATA_PLANE },
+  {
     name: "containers",
     seconds: 300,
     files: [...below("test/process", "csi pods"), "test/hosts/image"],
@@ -112,7 +145,6 @@ export const ROTATION = [
     name: "damage",
     seconds: 150,
     files: ["test/process/damage"],
-    env: THREADS,
     watches: below("src", "consensus/journal/ base/kv/ worker/store/"),
   },
   {
@@ -169,7 +201,6 @@ export const ROTATION = [
     name: "write-through",
     seconds: 40,
     files: ["test/services/mount_write_through"],
-    env: THREADS,
     watches: below("src", "front_ends/fuse/files/ client/write/"),
   },
   {
@@ -184,7 +215,6 @@ export const ROTATION = [
     name: "azure",
     seconds: 200,
     files: ["test/services/azure"],
-    env: THREADS,
     watches: ["src/ufs/azure/"],
   },
   { name: "hdfs", seconds: 400, files: ["test/services/hdfs"], watches: ["src/ufs/hdfs/"] },
