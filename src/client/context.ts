@@ -8,13 +8,12 @@ import { preferHealthy } from "../base/common/worker_faults.ts";
 import type { Semaphores } from "../base/world/concurrency.ts";
 import type { Random } from "../base/world/ports.ts";
 import { throwIfAborted } from "../base/world/waiting.ts";
-import type { MemoryShare } from "../data_plane/memory_shares.ts";
 import { Ejections } from "../network/rpc/ejections.ts";
 import type { RetryListener } from "../network/rpc/master_channel.ts";
 import type { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
-import type { CallOptions, Patience } from "./options.ts";
+import type { CallOptions, Patience, ReplayMemory } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
 import type { ChunkSize } from "./read/chunk_size.ts";
 import { addressKey, type Locality, type WorkerView } from "./workers/block_policy.ts";
@@ -42,7 +41,7 @@ export type ClientContext = {
   readonly here: Locality;
   readonly random: Random;
   readonly patience: Patience;
-  readonly replayMemory: MemoryShare;
+  readonly replayMemory: ReplayMemory;
   /**
    * Limits whole reads of each mount, which end by themselves. Streams are not counted, since they
    * last as long as their readers like. The key of cached blocks is null.

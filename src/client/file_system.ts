@@ -224,7 +224,7 @@ export class FileSystem {
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
       get replayMemory() {
-        return dataPlane().replayMemory;
+        return options.replayMemory ?? dataPlane().replayMemory;
       },
       readSlots: new Semaphores(READS_MAX),
       sendingAhead: new Set(),

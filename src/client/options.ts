@@ -12,6 +12,9 @@ import type { LocalBlockPort } from "./ports.ts";
 /** The signal cancels a call, which then fails with CANCELLED. */
 export type CallOptions = { readonly signal?: AbortSignal };
 
+/** Counts bytes against a limit. `take` returns false when they do not fit. */
+export type ReplayMemory = { take(bytes: number): boolean; giveBack(bytes: number): void };
+
 export type ConnectOptions = {
   /**
    * The masters. Either addresses ("host:port"); or one URI or authority, such as
@@ -78,6 +81,11 @@ export type ConnectOptions = {
   /** This host's name as workers know it. Local workers are preferred. */
   readonly hostName?: string;
   readonly patience?: Partial<Patience>;
+  /**
+   * For a program with a budget of its own: limits what writes keep beyond 4 MiB each, to send it
+   * again if their worker is lost.
+   */
+  readonly replayMemory?: ReplayMemory;
   /** Reads large ranges past the streams of a worker on this host. */
   readonly localBlocks?: LocalBlockPort;
   /**
@@ -251,6 +259,8 @@ export type Patience = {
    * one.
    */
   readonly workerSearchMs: number;
+  /** The same while they refuse because their caches are full; default: `workerSearchMs`. */
+  readonly fullCacheSearchMs?: number;
   /** How long to wait when there is no suitable worker at all, because one may be starting. */
   readonly workerAbsenceMs: number;
   /** How long a cancelled call waits to learn whether its file was created or completed. */

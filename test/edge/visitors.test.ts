@@ -34,6 +34,9 @@ const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const signed = (more = {}) => ({ secret: SECRET, user: cluster.user, ttlMs: 3_600_000, ...more });
 const leader = async () => masters[(await cluster.leader()) - 1] ?? "";
 
+const configure = (path: string, property: string) =>
+  cluster.cli("fsadmin", "pathConf", "add", "--property", property, path);
+
 async function connect(claims = {}, options = {}): Promise<EdgeClient> {
   const token = await edge.signToken(signed({ write: true, ...claims }));
   const client = edge.connect({ masters, token, budgetMs: 60_000, stallMs: 60_000, ...options });
@@ -55,16 +58,14 @@ function source(mebibytes: number, ends = true) {
 
 before(async () => {
   writeFileSync(SECRET_FILE, SECRET);
-  const definitions = [
-    ...[`rockpool.edge.secret.path=${SECRET_FILE}`, "rockpool.edge.memory.max=96MB"],
-    "alluxio.user.block.size.bytes.default=2MB",
-  ];
+  const definitions = [`rockpool.edge.secret.path=${SECRET_FILE}`, "rockpool.edge.memory.max=96MB"];
   cluster = await LocalCluster.start({
     masters: 3,
     workers: 1,
     workerBytes: 64 * MIB,
     definitions,
   });
+  await configure("/", "alluxio.user.block.size.bytes.default=2MB");
   files = await FileSystem.connect({ masters: cluster.masters });
   masters = [1, 2, 3].map((number) => `http://localhost:${cluster.node("master", number).webPort}`);
 });
@@ -204,6 +205,32 @@ describe("uploads", () => {
       [...(await client.read("/long", { offset: 79 * MIB - 1, length: 2 }))],
       [1, 0],
     );
+  });
+
+  test("one that may not leave the cache fails with the reason", async () => {
+    await files.createDirectory("/cached", { mode: 0o777 });
+    await configure("/cached", "alluxio.user.file.writetype.default=MUST_CACHE");
+    const client = await connect({ user: "late" }, { budgetMs: 30_000 });
+    const upload = edge.writeFile(client, "/cached/long", source(80).stream);
+    await assert.rejects(upload, { status: "RESOURCE_EXHAUSTED" });
+    await assert.rejects(client.status("/cached/long"), { status: "NOT_FOUND" });
+  });
+
+  test("what they keep for another worker counts against the budget", async () => {
+    const counted = async () => {
+      const metrics = await (await fetch(`${await leader()}/metrics/prometheus/`)).text();
+      return Number(/^Master_EdgeMemoryBytes (\d+)/m.exec(metrics)?.[1]);
+    };
+    await files.createDirectory("/wide", { mode: 0o777 });
+    await configure("/wide", "alluxio.user.block.size.bytes.default=32MB");
+    for (const earlier of clients.splice(0)) earlier.close();
+    await cluster.until("nothing is held", async () => (await counted()) === 0);
+    const client = await connect({ user: "wide" });
+    const upload = edge.writeFile(client, "/wide/open", source(12, false).stream).catch(() => {});
+    await cluster.until("they count", async () => (await counted()) > 12 * MIB);
+    client.close();
+    await upload;
+    await cluster.until("they are given back", async () => (await counted()) === 0);
   });
 });
 

@@ -4,8 +4,8 @@
  */
 
 import { invariant } from "../../base/common/invariant.ts";
-import type { MemoryShare } from "../../data_plane/memory_shares.ts";
 import type { Payload } from "../../data_plane/payload.ts";
+import type { ReplayMemory } from "../options.ts";
 
 /** Some bytes of a file, which one stream sends, or several. */
 export class Chunk {
@@ -25,14 +25,14 @@ export class Chunk {
    * Takes a share of the memory to be sent again: once, however many streams keep it.
    * @returns false when there is not enough left
    */
-  keep(memory: MemoryShare): boolean {
+  keep(memory: ReplayMemory): boolean {
     if (this.#keeperCount === 0 && !memory.take(this.lengthBytes)) return false;
     this.#keeperCount += 1;
     return true;
   }
 
   /** Undoes one `keep`. */
-  forget(memory: MemoryShare): void {
+  forget(memory: ReplayMemory): void {
     invariant(this.#keeperCount > 0, "only a kept chunk is forgotten");
     this.#keeperCount -= 1;
     if (this.#keeperCount === 0) memory.giveBack(this.lengthBytes);

@@ -341,6 +341,7 @@ export class PlacedWrite {
         const hasWaited = mayWait && performance.now() - begunMs >= ROOM_HOPE_MS;
         if (isRockpoolError(error, "RESOURCE_EXHAUSTED") && (hasWaited || this.#placement.isExtra))
           deadlineMs = this.#searchEnd(error);
+        else deadlineMs = Math.min(deadlineMs, this.#searchEnd(error));
       }
     }
   }
@@ -373,8 +374,9 @@ export class PlacedWrite {
 
   /** Until when workers that have failed are tried again. */
   #searchEnd(failure: unknown): number {
-    const isOver = this.#placement.isExtra && isRockpoolError(failure, "RESOURCE_EXHAUSTED");
-    return performance.now() + (isOver ? 0 : this.#context.patience.workerSearchMs);
+    const { workerSearchMs, fullCacheSearchMs = workerSearchMs } = this.#context.patience;
+    if (!isRockpoolError(failure, "RESOURCE_EXHAUSTED")) return performance.now() + workerSearchMs;
+    return performance.now() + (this.#placement.isExtra ? 0 : fullCacheSearchMs);
   }
 
   #dropStream(failure: unknown): void {

@@ -12,6 +12,7 @@ import { blockUrlPath } from "../../front_ends/edge/block_url.ts";
 import { EdgeGateway } from "../../front_ends/edge/gateway.ts";
 import { edgeChanges } from "../../front_ends/edge/master/changes.ts";
 import { EdgeFiles, VIA } from "../../front_ends/edge/master/files.ts";
+import type { MemoryBudget } from "../../front_ends/edge/memory_budget.ts";
 import { EDGE_LIMITS } from "../../front_ends/edge/ports.ts";
 import { refuseUpgrade, type WebHandler } from "../../front_ends/web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
@@ -28,6 +29,8 @@ import type { MasterStatusPage } from "./status.ts";
  * only the start is checked.
  */
 const URL_LIFE_MS = 5 * 60_000;
+/** An edge client must get the reason before it gives up. */
+const FULL_CACHE_SEARCH_MS = 2000;
 
 function urlSigner({ configuration, world }: DaemonContext) {
   const secret = edgeSecret(configuration);
@@ -40,9 +43,14 @@ function urlSigner({ configuration, world }: DaemonContext) {
 }
 
 /** As on a mount, a file beyond the cache overflows to its store, unless this host forbids that. */
-function writerOptions({ configuration }: DaemonContext) {
+function writerOptions({ configuration }: DaemonContext, { spare }: MemoryBudget) {
   const isChosen = configuration.setNames().includes(UserKeys.ufsTierEnabled.key);
-  return { ...EDGE_CLIENT, via: VIA, defaults: isChosen ? {} : { mayOverflow: true } };
+  return {
+    via: VIA,
+    patience: { ...EDGE_CLIENT.patience, fullCacheSearchMs: FULL_CACHE_SEARCH_MS },
+    replayMemory: spare,
+    defaults: isChosen ? {} : { mayOverflow: true },
+  };
 }
 
 export type MasterEdge = {
@@ -83,7 +91,8 @@ export function createMasterEdge(
     parts,
     client: () => front.client.get(),
     reader: front.reader,
-    clientOf: (user) => new LazyClient(configuration, user, writerOptions(context)),
+    clientOf: (user) =>
+      new LazyClient(configuration, user, writerOptions(context, front.shared.memory)),
     urlOf: urlSigner(context),
     watch: parts.watch.callWatch(),
   });
