@@ -348,10 +348,10 @@ export class LeaderElection implements Elector {
       this.#formerSessions = [...this.#formerSessions, keeper.sessionId].slice(
         -FORMER_SESSIONS_MAX,
       );
-    // Without a session, this master cannot know who is chosen.
+    // Without a session, this master has no node, and cannot know who is chosen.
     if (!this.#isClosed)
       this.#tell(
-        this.#candidates.map((each) => ({ ...each, isChosen: false })),
+        this.#candidates.map((each) => ({ ...each, isSelf: false, isChosen: false })),
         this.#lost,
       );
     await keeper.close();
