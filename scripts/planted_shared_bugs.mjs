@@ -121,7 +121,7 @@ export const PLANTED_BUGS = [
     shows: ["I14"],
     file: "src/consensus/ufs_journal/readiness.ts",
     find: "if (nowMs - this.#progress.atMs <= timeoutMs) return null;",
-    replace: "if (nowMs - this.#progress.atMs <= SILENCE_MS_MIN) return null;",
+    replace: "if (nowMs - this.#progress.atMs <= FIRST_ANSWER_MS_MIN) return null;",
   },
   {
     name: "deadStandbyIsAwaited",

@@ -33,6 +33,8 @@ test("a chosen master goes on while its store answers slowly, no other is curren
   const slow = chosenAndCurrent();
   for (let count = 0; count < 6; count++)
     assert.equal(slow.reasonToYield(900 * count, count, true), null);
+  assert.equal(slow.reasonToYield(14_000, 5, true), null, "its fence is being written");
+  assert.notEqual(slow.reasonToYield(15_000, 5, true), null);
   assert.equal(chosenAndCurrent().reasonToYield(60_000, 0, false), null);
   const leader = chosenAndCurrent();
   leader.led();

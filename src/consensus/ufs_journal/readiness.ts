@@ -12,9 +12,13 @@ import type { Readiness } from "./elector.ts";
 
 /** A master counts as current for this long, besides its polling interval. */
 const CURRENT_MS = 5000;
-/** In a takeover the store may be silent for this time, or for so many polls if that is longer. */
-const SILENCE_MS_MIN = 1000;
-const SILENCE_POLLS = 5;
+/** A takeover waits for the store's first answer this long, or so many polls if that is longer. */
+const FIRST_ANSWER_MS_MIN = 1000;
+const FIRST_ANSWER_POLLS = 5;
+/** Limit for later answers. Writes may be slow for all, and another master would begin anew. */
+const LATER_ANSWER_MS = 10_000;
+
+type Progress = { readonly answerCount: number; readonly atMs: number; readonly timeoutMs: number };
 
 export class ReadinessTracker {
   readonly #currentMs: number;
@@ -27,7 +31,7 @@ export class ReadinessTracker {
   /** Duration of the last poll that found nothing. */
   #pollMs = 0;
   /** The last progress of its takeover; null while it has not been current since it was chosen. */
-  #progress: { readonly answerCount: number; readonly atMs: number } | null = null;
+  #progress: Progress | null = null;
   #hasLed = false;
   #timeoutCount = 0;
 
@@ -96,12 +100,14 @@ export class ReadinessTracker {
    * @param answerCount calls that the store has answered so far
    */
   reasonToYield(nowMs: number, answerCount: number, isAnotherCurrent: boolean): string | null {
-    if (this.at(nowMs) === "current" && this.#progress?.answerCount !== answerCount)
-      this.#progress = { answerCount, atMs: nowMs };
+    if (this.at(nowMs) === "current" && this.#progress?.answerCount !== answerCount) {
+      const firstMs = Math.max(FIRST_ANSWER_MS_MIN, FIRST_ANSWER_POLLS * this.#pollMs);
+      const timeoutMs = this.#progress === null ? firstMs : Math.max(firstMs, LATER_ANSWER_MS);
+      this.#progress = { answerCount, atMs: nowMs, timeoutMs };
+    }
     if (!isAnotherCurrent || this.#hasLed) return null;
     if (this.#progress === null) return "another master has caught up, and it has not";
-    const timeoutMs =
-      Math.max(SILENCE_MS_MIN, SILENCE_POLLS * this.#pollMs) * 2 ** this.#timeoutCount;
+    const timeoutMs = this.#progress.timeoutMs * 2 ** this.#timeoutCount;
     if (nowMs - this.#progress.atMs <= timeoutMs) return null;
     this.#timeoutCount += 1;
     return `its takeover has stalled for ${Math.round(timeoutMs)} ms`;

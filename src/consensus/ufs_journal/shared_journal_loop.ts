@@ -396,6 +396,7 @@ export class SharedJournalLoop {
   #onChosen(): void {
     this.#choice = {};
     this.#tracker.chosen();
+    this.#checkReadiness();
     this.#news.wake();
   }
 

@@ -188,3 +188,16 @@ test("a leader that loses leadership meanwhile is restarted as a standby", async
   });
   assert.deepEqual(masters.steps(), ["restart m2", "restart m1", "restart m3"]);
 });
+
+test("a rolling restart goes on when another master than the heir takes over, and only then", async () => {
+  const rollWith = (leader: string) => {
+    const masters = new Masters(3);
+    masters.admin.transferTo = async () => {
+      masters.leader = leader;
+      throw new Error("not elected");
+    };
+    return masters.roll().then(() => masters.steps());
+  };
+  assert.deepEqual(await rollWith("m3"), ["restart m2", "restart m3", "restart m1"]);
+  await assert.rejects(rollWith("m1"), refused(/Cannot hand leadership to m2/, "ABORTED"));
+});

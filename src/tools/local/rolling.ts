@@ -140,7 +140,11 @@ class Rolling {
         const tookMs = await admin.transferTo(heir);
         await say(`  transferred in ${Math.round(tookMs)} ms`);
       } catch (error) {
-        throw this.#stopped(`Cannot hand leadership to ${heir}: ${messageOf(error)}`, error);
+        // All others are updated, so any of them may take over.
+        const now = (await admin.look()).leader?.address ?? last.address;
+        if (now === last.address)
+          throw this.#stopped(`Cannot hand leadership to ${heir}: ${messageOf(error)}`, error);
+        await say(`  ${now} has taken over instead`);
       }
     }
     await say(`Step 4: restarting the former leader ${last.name} (${last.address})`);
