@@ -167,7 +167,7 @@ export const ROTATION = [
   },
   {
     name: "edge",
-    seconds: 260,
+    seconds: 380,
     files: ["test/edge/"],
     watches: ["src/front_ends/edge/", "workers-runtime/"],
   },
