@@ -58,6 +58,8 @@ type Visit = {
   readonly options: RespondOptions;
 };
 
+const POLICY = "content-security-policy";
+
 const hasStatus = (error: unknown, ...statuses: string[]): error is EdgeError =>
   error instanceof EdgeError && statuses.includes(error.status);
 
@@ -69,10 +71,14 @@ const plain = (code: number, text: string, headers = {}): Draft => ({
 function described(head: Described, options: RespondOptions) {
   const { contentType, cacheControl, defaultCacheControl } = options;
   const own = Object.fromEntries(new Headers(options.headers));
+  const stored: Record<string, string> = headersOf(head, own["content-type"] ?? contentType);
   return {
     ...(defaultCacheControl && { "cache-control": defaultCacheControl }),
-    ...headersOf(head, own["content-type"] ?? contentType),
+    ...stored,
     ...own,
+    // Browsers enforce each policy of a list.
+    ...(own[POLICY] !== undefined &&
+      stored[POLICY] && { [POLICY]: `${own[POLICY]}, ${stored[POLICY]}` }),
     ...(cacheControl !== undefined && { "cache-control": cacheControl }),
     ...(head.lacksHeaders && { "cache-control": "no-store" }),
   };

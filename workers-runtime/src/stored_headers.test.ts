@@ -35,8 +35,18 @@ test("pages, other content, and the caller's own types are not sandboxed", async
   assert.equal(await policyOf("a.xhtml", "application/xhtml+xml"), undefined);
   assert.equal(await policyOf("a.png", "image/webp"), undefined);
   assert.equal(await policyOf("a.png", "text/html", { contentType: "text/html" }), undefined);
-  const headers = { "Content-Security-Policy": "script-src 'none'" };
-  assert.equal(await policyOf("a.png", "text/html", { headers }), "script-src 'none'");
+});
+
+test("an unusual suffix does not make a page", async () => {
+  for (const name of ["a.png ", "a.png.", "a.png~", "a.jpg:large", "a.png_1", "a.пнг"])
+    for (const type of ["text/html", "multipart/x-mixed-replace; boundary=a"])
+      assert.equal(await policyOf(name, type), "sandbox", `"${name}" as ${type}`);
+});
+
+test("the caller's own policy is sent beside the sandbox, and alone for a page", async () => {
+  const headers = { "Content-Security-Policy": "default-src 'self'" };
+  assert.equal(await policyOf("a.png", "text/html", { headers }), "default-src 'self', sandbox");
+  assert.equal(await policyOf("a.html", "text/html", { headers }), "default-src 'self'");
 });
 
 test("an attachment stays one, whatever its name's letters", async () => {

@@ -43,12 +43,12 @@ const TYPES = new Map(
 );
 
 /** Types whose documents run script, each with the extensions that announce it. */
-const SCRIPTED: readonly (readonly [type: RegExp, extensions: RegExp])[] = [
+const SCRIPTED: readonly (readonly [type: RegExp, extensions?: RegExp])[] = [
   [/html/i, /^([sx]?html?|xht|php|aspx?|jsp)$/],
   [/svg/i, /^svgz?$/],
   [/[/+]xml|\/xsl/i, /^(xml|xslt?|x?html?|xht|svgz?|rss|atom)$/],
   // Its parts have types of their own.
-  [/multipart/i, /^$/],
+  [/multipart/i],
 ];
 
 export type Span = { readonly offset: number; readonly length: number };
@@ -116,8 +116,8 @@ export function planOf(select: Selection, { etag, modifiedMs, lengthBytes }: Edg
   return { code: spans.length > 0 ? 206 : 416, spans };
 }
 
-/** In lower case; "" for none, as in "about" or "release-1.2". */
-const extensionOf = (name: string) => /\.(\d*[a-z][a-z\d]*)$/.exec(name.toLowerCase())?.[1] ?? "";
+/** All after the last dot, in lower case; undefined for none, as in "about" or "release-1.2". */
+const extensionOf = (name: string) => /\.(?!\d+$)([^.]*)$/.exec(name.toLowerCase())?.[1];
 
 /** Searches the whole value, since browsers take the last of several types. */
 const scriptedKinds = (type: string) => SCRIPTED.filter(([kind]) => kind.test(type));
@@ -125,7 +125,8 @@ const scriptedKinds = (type: string) => SCRIPTED.filter(([kind]) => kind.test(ty
 /** Whether a type would run script although the name promises other content. */
 function isDisguised(name: string, type: string): boolean {
   const extension = extensionOf(name);
-  return extension !== "" && scriptedKinds(type).some(([, names]) => !names.test(extension));
+  if (extension === undefined) return false;
+  return scriptedKinds(type).some(([, names]) => !names?.test(extension));
 }
 
 const escaped = (text: string) =>
@@ -145,7 +146,7 @@ function dispositionOf(stored: string): string {
 }
 
 function typeOf(name: string, stored = ""): string {
-  const usual = TYPES.get(extensionOf(name));
+  const usual = TYPES.get(extensionOf(name) ?? "");
   if (stored && stored !== usual && !UNTYPED.test(stored)) return stored;
   if (usual === undefined) return "application/octet-stream";
   return /^text|json|xml/.test(usual) ? `${usual}; charset=utf-8` : usual;
