@@ -70,11 +70,69 @@ test("a stalled upload gives way with the reason, and leaves no file", async () 
   assert.deepEqual([...files.files.keys()], ["/big", "/2"]);
 });
 
-test("a download counts until the socket has sent it, and gives way when that stalls", async () => {
-  const { time, memory, client } = setUp();
-  const read = (id: number) => client.request(id, { op: "read", path: "/big", length: 1 << 18 });
+for (const [name, request] of Object.entries({
+  "a read": { op: "read", path: "/big", length: 1 << 18 },
+  "a read with read-ahead": { op: "read", path: "/big" },
+  "a readMany": { op: "readMany", ranges: [{ path: "/big", offset: 0, length: 1 << 16 }] },
+}))
+  test(`${name} that is cancelled counts until the socket has sent it`, async () => {
+    const { time, memory, client } = setUp(64 << 20);
+    client.bufferedBytes = 1 << 19;
+    client.request(1, request);
+    await time.pass(0);
+    const { usedBytes } = memory;
+    assert.ok(usedBytes > 0);
+    client.send(FRAME.cancel, 1, 0, new Uint8Array(0));
+    await time.pass(0);
+    assert.equal(memory.usedBytes, usedBytes);
+    client.sentCount = client.frames.length;
+    client.drain();
+    await time.pass(0);
+    assert.deepEqual([memory.usedBytes, client.closed], [0, null]);
+  });
+
+test("an evicted download whose frames are unsent closes its connection", async () => {
+  const { time, memory, files, client } = setUp();
+  const request = { op: "read", path: "/big", length: 1 << 18 };
   client.bufferedBytes = 1 << 19;
-  for (let id = 1; id <= 50; id++) read(id);
+  for (let id = 1; id <= 50; id++) client.request(id, request);
+  await time.pass(GRACE_MS + 1000);
+  const other = new TestClient(files, {}, null, memory);
+  other.hello("writer");
+  other.request(1, request);
+  client.request(51, request);
+  await time.pass(1000);
+  assert.equal(client.closed?.code, CLOSE.limit);
+  assert.ok(memory.usedBytes >= 50 << 18, "the socket still holds the frames");
+  client.drain();
+  assert.equal((await other.answer(1)).at(-1)?.type, FRAME.data);
+  await time.pass(0);
+  assert.equal(memory.usedBytes, 0);
+});
+
+test("a session beyond its token's share is closed for one of another token", () => {
+  const { memory, files } = setUp();
+  const connect = (token?: string) => {
+    memory.forConnection();
+    const client = new TestClient(files, {}, null, memory);
+    client.hello(token);
+    return client;
+  };
+  const flood = Array.from({ length: 208 }, () => connect());
+  const others = Array.from({ length: 20 }, () => connect("writer"));
+  const codes = (clients: TestClient[]) => clients.flatMap(({ closed }) => closed?.code ?? []);
+  assert.deepEqual([codes(flood), codes(others)], [Array(4).fill(CLOSE.limit), []]);
+});
+
+test("an evicted download whose frames have left ends alone on a busy connection", async () => {
+  const { time, memory, client } = setUp();
+  const request = { op: "read", path: "/big", length: 1 << 18 };
+  const read = (id: number) => client.request(id, request, id === 1 ? 1 << 17 : 1 << 20);
+  read(1);
+  await time.pass(0);
+  client.sentCount = client.frames.length;
+  client.bufferedBytes = 1 << 19;
+  for (let id = 2; id <= 50; id++) read(id);
   await time.pass(GRACE_MS + 1000);
   assert.equal(memory.usedBytes, 50 << 18);
   read(51);
@@ -84,6 +142,7 @@ test("a download counts until the socket has sent it, and gives way when that st
     ended.map((frame) => [frame.id, documentOf(frame)["status"], documentOf(frame)["isFinal"]]),
     [[1, "RESOURCE_EXHAUSTED", undefined]],
   );
+  assert.equal(client.closed, null);
   client.drain();
   assert.equal((await client.answer(51)).at(-1)?.type, FRAME.data);
 });

@@ -11,11 +11,13 @@ export const GRACE_MS = 30_000;
 
 export class ClientRate {
   readonly #clock: Clock;
+  readonly #onBytes: ((bytes: number) => void) | undefined;
   #leadMs = GRACE_MS;
   #awaitedSinceMs: number | null = null;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onBytes?: (bytes: number) => void) {
     this.#clock = clock;
+    this.#onBytes = onBytes;
   }
 
   get isTooLow(): boolean {
@@ -32,6 +34,7 @@ export class ClientRate {
     const earnedMs = (1000 * bytes) / RATE_MIN_BYTES_PER_S;
     this.#leadMs = Math.max(0, Math.min(GRACE_MS, this.#leadNowMs() + earnedMs));
     this.#awaitedSinceMs = null;
+    if (bytes > 0) this.#onBytes?.(bytes);
   }
 
   #leadNowMs(): number {

@@ -17,7 +17,7 @@ import {
   HEADER_BYTES,
   SEALED_HEADER_BYTES,
 } from "./frame.ts";
-import { FIRST_UPLOAD_BYTES, type Transfer } from "./memory_budget.ts";
+import { FIRST_UPLOAD_BYTES, type Release, type Transfer } from "./memory_budget.ts";
 import type { EdgeChunk, EdgeCounters, EdgeWire } from "./ports.ts";
 import { failureOf } from "./single_calls.ts";
 
@@ -59,6 +59,8 @@ export class EdgeCall {
   #uploadFailure: RockpoolError | null = null;
   #wake: (() => void) | null = null;
   #creditAwaitedMs: number | null = null;
+  /** The wire's `queuedCount` after the latest data of this call. */
+  #dataCount = 0;
 
   constructor(deps: CallDeps, options: CallOptions) {
     this.#deps = deps;
@@ -74,6 +76,12 @@ export class EdgeCall {
   /** True for an upload that waits for memory. */
   get awaitsAdmission(): boolean {
     return this.#upload?.isWaiting() === true;
+  }
+
+  /** True while the socket holds data of this call, also after the call has ended. */
+  get hasUnsentData(): boolean {
+    const { wire } = this.#deps;
+    return wire.bufferedBytes() > FLUSHED_BYTES && wire.sentCount() < this.#dataCount;
   }
 
   abort(): void {
@@ -122,6 +130,7 @@ export class EdgeCall {
     await this.credit.spend(payload.length, this.signal);
     await this.whenRoom();
     this.#send(FRAME.data, isLast, 0, payload);
+    this.#dataCount = this.#deps.wire.queuedCount();
   }
 
   /** Sends part of a file, beginning at an offset, in as many frames as necessary. */
@@ -138,6 +147,7 @@ export class EdgeCall {
       new DataView(header.buffer).setUint32(SEALED_HEADER_BYTES, crcOf(piece, sealed), true);
       if (piece.crcs !== null) counters.bytesWithStoredChecksums += lengthBytes;
       wire.send(header, piece.bytes);
+      this.#dataCount = wire.queuedCount();
       counters.bytesSent += HEADER_BYTES + lengthBytes;
       at += lengthBytes;
     }
@@ -223,20 +233,23 @@ export class EdgeCall {
 
   /** Resolves when the socket buffers at most so much. @throws RockpoolError CANCELLED */
   whenRoom(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
-    return this.#whileBuffered(bytesMax, () => true);
+    return this.#drainWhile(() => this.#deps.wire.bufferedBytes() > bytesMax);
   }
 
-  /** Resolves when the socket no longer holds what was sent so far. @throws as `whenRoom` */
+  /** Resolves when the socket no longer holds data of this call. @throws as `whenRoom` */
   whenSent(): Promise<void> {
-    const { wire } = this.#deps;
-    const count = wire.queuedCount();
-    return this.#whileBuffered(FLUSHED_BYTES, () => wire.sentCount() < count);
+    return this.#drainWhile(() => this.hasUnsentData);
   }
 
-  async #whileBuffered(bytesMax: number, isAwaited: () => boolean): Promise<void> {
-    const { wire } = this.#deps;
-    while (wire.bufferedBytes() > bytesMax && isAwaited())
-      await abortable(wire.drained(), this.signal);
+  /** Gives memory back once the call's data has left or the socket has closed, cancelled or not. */
+  releaseWhenSent(release: Release): void {
+    if (this.hasUnsentData)
+      void this.#deps.wire.drained().then(() => this.releaseWhenSent(release));
+    else release();
+  }
+
+  async #drainWhile(isAwaited: () => boolean): Promise<void> {
+    while (isAwaited()) await abortable(this.#deps.wire.drained(), this.signal);
     if (this.signal.aborted) throw cancelled();
   }
 

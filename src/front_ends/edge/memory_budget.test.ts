@@ -3,7 +3,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { FakeTime } from "../../base/world/time_fixture.ts";
 import { GRACE_MS, RATE_MIN_BYTES_PER_S } from "./client_rate.ts";
-import { MemoryBudget, Overloaded, type TransferRequest } from "./memory_budget.ts";
+import {
+  CONNECTION_BYTES,
+  MemoryBudget,
+  Overloaded,
+  type TransferRequest,
+} from "./memory_budget.ts";
 
 const MIB = 1024 * 1024;
 const BUDGET_BYTES = 512 * MIB;
@@ -43,7 +48,31 @@ function setUp(timeoutMs?: number, bytesMax = BUDGET_BYTES) {
     await time.pass(0);
     return clients;
   }
-  return { time, memory, start };
+  /** Opens sessions until one is refused. Their connections close a second after an eviction. */
+  function connect(count: number, tenant: string) {
+    const sessions: { fate: Fate; isIdle: boolean }[] = [];
+    while (sessions.length < count) {
+      const session = { fate: "running" as Fate, isIdle: true };
+      const releases = [memory.forConnection()];
+      const close = () => {
+        for (const release of releases) release();
+      };
+      const onEvict = () => {
+        session.fate = "evicted";
+        time.after(1000, close);
+      };
+      try {
+        releases.push(memory.forSession({ tenant, isIdle: () => session.isIdle, onEvict }));
+      } catch (error) {
+        assert.ok(error instanceof Overloaded);
+        close();
+        break;
+      }
+      sessions.push(session);
+    }
+    return sessions;
+  }
+  return { time, memory, start, connect };
 }
 
 const withFate = <T extends { fate: Fate }>(clients: readonly T[], fate: Fate) =>
@@ -91,20 +120,93 @@ for (const kind of ["upload", "download"] as const)
     memory.forConnection();
   });
 
-test("one token's connections leave others theirs", async () => {
-  const { memory, start } = setUp();
-  const connect = (tenant: string) => {
-    const release = memory.forConnection();
-    try {
-      memory.forSession(tenant);
-    } catch (error) {
-      release();
-      throw error;
+test("one token's sessions and transfers leave others memory at once", async () => {
+  const { start, connect } = setUp();
+  connect(10_000, "flood");
+  await start(2000, "flood", "download");
+  await start(200, "flood");
+  const others = [...(await start(8, "ann", "download")), ...(await start(1, "ann"))];
+  assert.deepEqual([connect(1, "ann").length, withFate(others, "running").length], [1, 9]);
+});
+
+test("a token's idle sessions give way to the transfers of another, as far as needed", async () => {
+  const { time, start, connect } = setUp();
+  const flood = connect(10_000, "flood");
+  for (const session of flood.slice(0, 100)) session.isIdle = false;
+  const uploads = await start(10, "ann");
+  await time.pass(40_000);
+  assert.equal(withFate(uploads, "running").length, 10);
+  assert.equal(withFate(flood, "evicted").length, (4 * BYTES.upload) / CONNECTION_BYTES);
+  assert.ok(withFate(flood, "evicted").every(({ isIdle }) => isIdle));
+});
+
+test("a token's sessions give way to those of another, up to its share", async () => {
+  const { time, connect } = setUp(undefined, 64 * MIB);
+  const flood = connect(10_000, "flood");
+  const others = [];
+  for (let second = 0; second < 10; second++) {
+    others.push(...connect(50, "ann"));
+    await time.pass(1000);
+    flood.push(...connect(50, "flood"));
+  }
+  assert.equal(withFate(others, "running").length, 289);
+  assert.ok(withFate(flood, "running").length > 289);
+});
+
+test("a site's one token keeps 7,000 sessions on an idle cluster, whatever it reads", async () => {
+  const { time, start, connect } = setUp();
+  const visitors = connect(7000, "site");
+  const downloads = await start(1000, "site", "download");
+  assert.ok(withFate(downloads, "running").length > 150);
+  await time.pass(60_000);
+  assert.equal(withFate(visitors, "running").length, 7000);
+});
+
+for (const megabits of [1, 10, 20])
+  test(`a burst of uploads over one uplink of ${megabits} Mbit/s is stored whole`, async () => {
+    const { time, start } = setUp();
+    const burst = (await start(100, "ann")).map((client) => ({ client, leftMib: 5 }));
+    const running = () => burst.filter(({ client }) => client.fate === "running");
+    // The link carries one window after the other.
+    while (running().length > 0)
+      for (const upload of running()) {
+        for (const { client } of running()) client.rate.wait();
+        await time.pass(8400 / megabits);
+        upload.client.rate.moved(MIB);
+        if (--upload.leftMib === 0) upload.client.end();
+        await time.pass(0);
+      }
+    assert.deepEqual([...new Set(burst.map(({ client }) => client.fate))], ["done"]);
+  });
+
+test("a token's uploads give way to its own if all together are too slow", async () => {
+  const { time, start } = setUp();
+  const burst = await start(49, "ann");
+  for (let second = 0; second < 40; second++) {
+    for (const { rate } of burst.slice(0, 48)) {
+      rate.moved(10);
+      rate.wait();
+    }
+    await time.pass(1000);
+  }
+  assert.deepEqual([withFate(burst, "evicted").length, burst.at(-1)?.fate], [1, "running"]);
+});
+
+test("beside a site's moving download, a stalled one gives way, and a wait ends in time", async () => {
+  const { time, start } = setUp();
+  const [moving, stalled] = await start(1600, "site", "download");
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      moving?.rate.moved(MIB);
+      await time.pass(1000);
     }
   };
-  assert.throws(() => Array.from({ length: 10_000 }, () => connect("flood")), Overloaded);
-  connect("ann");
-  assert.equal(withFate(await start(1, "ann"), "running").length, 1);
+  stalled?.rate.wait();
+  await pass(40);
+  const more = await start(2, "site", "download");
+  await pass(7);
+  const fates = [stalled, ...more].map((client) => client?.fate);
+  assert.deepEqual(fates, ["evicted", "running", "refused"]);
 });
 
 test("a stalled transfer stays while nobody waits, and then gives way", async () => {
@@ -120,7 +222,8 @@ test("a stalled transfer stays while nobody waits, and then gives way", async ()
 
 test("the minimum rate counts only the client's own time", async () => {
   const { time, start } = setUp(3_600_000);
-  const [trickling, steady, behindStore] = await start(100, "ann");
+  const [trickling, steady, behindStore] = await start(48, "ann");
+  await start(48, "bob");
   for (let second = 0; second < (3 * GRACE_MS) / 1000; second++) {
     trickling?.rate.wait();
     steady?.rate.wait();
@@ -148,7 +251,10 @@ test("tokens whose transfers never end give up what exceeds their share, and no 
   const second = await start(48, "bob");
   await time.pass(20_000);
   assert.equal(withFate(first, "evicted").length, 0, "transfers that end soon are awaited");
-  await time.pass(20_000);
+  for (let count = 0; count < 2; count++) {
+    second[0]?.rate.moved(MIB); // its own progress does not delay a token's claim
+    await time.pass(10_000);
+  }
   assert.equal(withFate(second, "running").length, 18);
   assert.equal(withFate(first, "running").length, 36);
 });

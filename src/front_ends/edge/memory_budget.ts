@@ -4,9 +4,11 @@
  * A transfer starts if it fits below its mark, and waits otherwise. Each tenant has one queue for
  * downloads and one for uploads, and free memory goes to the queue that holds least. Beyond its
  * fair share a queue has a lower mark, so one tenant may use most of the budget, but never all.
+ * A tenant's crowd of sessions has a share and a lower mark, too.
  *
- * Nothing is evicted unless a transfer waits. It then displaces those below the minimum rate, and
- * after half of its timeout also the newest ones of queues beyond their fair share.
+ * Nothing is evicted unless memory is short. A waiting transfer displaces those below the minimum
+ * rate, and after half of its timeout also sessions and transfers beyond their fair share. A new
+ * session within its share displaces one that is not.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
@@ -15,6 +17,7 @@ import { nodeWorld } from "../../base/world/node_world.ts";
 import type { Timer, World } from "../../base/world/ports.ts";
 import { cancelled, deferred, onAbort } from "../../base/world/waiting.ts";
 import { ClientRate, RATE_MIN_BYTES_PER_S } from "./client_rate.ts";
+import { FEW, type TenantSession, TenantSessions } from "./tenant_sessions.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -35,12 +38,14 @@ const KINDS = {
     ...{ waitingBytes: FIRST_UPLOAD_BYTES, waitMaxMs: Infinity },
   },
 } as const;
-/** Marks for all memory: read-ahead and replay, a tenant's many connections, and transfers. */
+/**
+ * Marks for all memory: read-ahead and replay; sessions beyond their share; other crowds, and the
+ * transfers of a tenant with such sessions; and other transfers.
+ */
 const SPARE_MARK = 1 / 4;
+const EXCESS_SESSION_MARK = 28 / 32;
 const CROWD_MARK = 30 / 32;
 const TRANSFER_MARK = 31 / 32;
-/** More connections or waiting transfers of one tenant are a crowd. */
-const FEW = 16;
 /** Waiting transfers must leave the memory that they wait for. A crowd gets half of this. */
 const WAITING_MARK = 1 / 4;
 const CHECK_MS = 500;
@@ -96,11 +101,17 @@ type Entry = {
 /** The downloads or the uploads of one tenant. Sets have their oldest entry first. */
 type Queue = {
   readonly key: string;
+  readonly kind: TransferRequest["kind"];
+  readonly tenant: string;
+  /** Of all running ones together, by the clock: it always waits. */
+  readonly rate: ClientRate;
   readonly waiting: Set<Entry>;
   readonly running: Set<Entry>;
   /** Of the running ones. */
   heldBytes: number;
   /** When one was last admitted. */
+  admittedMs: number;
+  /** When one was last admitted, or an upload last moved bytes. */
   movedMs: number;
 };
 
@@ -130,7 +141,7 @@ export class MemoryBudget {
   readonly #blocked = new Set<Queue>();
   /** Evicted transfers that have not been released yet. They have left their queue. */
   readonly #evicted = new Set<Entry>();
-  readonly #sessionCounts = new Map<string, number>();
+  readonly #sessions = new TenantSessions();
   #usedBytes = 0;
   /** The part of running and evicted transfers, with their spare memory. */
   #transferBytes = 0;
@@ -169,16 +180,31 @@ export class MemoryBudget {
   }
 
   /** Assigns a lasting connection, which is counted already, to a tenant. @throws Overloaded */
-  forSession(tenant: string): Release {
-    const counts = this.#sessionCounts;
-    const count = counts.get(tenant) ?? 0;
-    if (count >= FEW && !this.#fits(0, CROWD_MARK)) throw this.#overloaded();
-    counts.set(tenant, count + 1);
-    return once(() => {
-      const left = (counts.get(tenant) ?? 0) - 1;
-      if (left > 0) counts.set(tenant, left);
-      else counts.delete(tenant);
-    });
+  forSession(session: TenantSession): Release {
+    if (!this.#makePlaceForSession(session.tenant)) throw this.#overloaded();
+    this.#sessions.add(session);
+    return () => this.#sessions.remove(session);
+  }
+
+  #makePlaceForSession(tenant: string): boolean {
+    if (this.#fits(0, EXCESS_SESSION_MARK)) return true;
+    if (this.#hasExcessSessions(tenant)) return false;
+    const isFew = this.#sessions.countOf(tenant) < FEW;
+    return isFew || this.#evictSessionFor(tenant) || this.#fits(0, CROWD_MARK);
+  }
+
+  #fairSessionCount(): number {
+    return Math.max(FEW, this.#fairBytes() / CONNECTION_BYTES);
+  }
+
+  #hasExcessSessions(tenant: string): boolean {
+    return this.#sessions.countOf(tenant) > this.#fairSessionCount();
+  }
+
+  /** Only a tenant with more sessions gives one up. @returns false when there is none */
+  #evictSessionFor(tenant: string): boolean {
+    const ownCount = this.#sessions.countOf(tenant);
+    return this.#sessions.evictBeyond(Math.max(this.#fairSessionCount(), ownCount + 1));
   }
 
   /** Admits a transfer at once if it fits, and queues it otherwise. */
@@ -192,19 +218,35 @@ export class MemoryBudget {
   }
 
   #entryOf(request: TransferRequest): Entry {
-    const { kind, tenant, mayWait = true } = request;
+    const { kind, mayWait = true } = request;
     const { clock } = this.#world;
-    const [key, sinceMs] = [`${kind} ${tenant}`, clock.monotonicMs()];
-    const queue = this.#queues.get(key) ?? {
-      ...{ key, heldBytes: 0, movedMs: sinceMs },
-      ...{ waiting: new Set<Entry>(), running: new Set<Entry>() },
-    };
-    this.#queues.set(key, queue);
+    const queue = this.#queueOf(request);
+    const rate = new ClientRate(clock, (bytes) => this.#noteBytes(queue, bytes));
     return {
-      ...{ request, queue, sinceMs, rate: new ClientRate(clock), admission: deferred() },
+      ...{ request, queue, rate, sinceMs: clock.monotonicMs(), admission: deferred() },
       bytes: Math.min(request.bytes, Math.floor(this.#bytesMax / 2)), // any budget admits one
       timeoutMs: mayWait ? Math.min(this.#timeoutMs, KINDS[kind].waitMaxMs) : 0,
     };
+  }
+
+  #queueOf({ kind, tenant }: TransferRequest): Queue {
+    const { clock } = this.#world;
+    const [key, nowMs] = [`${kind} ${tenant}`, clock.monotonicMs()];
+    const queue = this.#queues.get(key) ?? {
+      ...{ key, kind, tenant, rate: new ClientRate(clock) },
+      ...{ heldBytes: 0, admittedMs: nowMs, movedMs: nowMs },
+      ...{ waiting: new Set<Entry>(), running: new Set<Entry>() },
+    };
+    this.#queues.set(key, queue);
+    queue.rate.wait();
+    return queue;
+  }
+
+  #noteBytes(queue: Queue, bytes: number): void {
+    queue.rate.moved(bytes);
+    queue.rate.wait();
+    // A download cannot be told that it still waits, so it is refused in time.
+    if (queue.kind === "upload") queue.movedMs = this.#world.clock.monotonicMs();
   }
 
   #fits(bytes: number, mark: number): boolean {
@@ -213,24 +255,33 @@ export class MemoryBudget {
 
   /** Leaves one share for the next tenant. */
   #fairBytes(): number {
-    return (this.#bytesMax * KINDS.upload.fairMark) / (this.#queues.size + 1);
+    const shareCount = this.#queues.size + this.#sessions.crowdCount + 1;
+    return (this.#bytesMax * KINDS.upload.fairMark) / shareCount;
   }
 
   #isFair(heldBytes: number, addedBytes: number): boolean {
     return heldBytes === 0 || heldBytes + addedBytes <= this.#fairBytes();
   }
 
-  #mayStart({ queue, bytes, request }: Entry): boolean {
+  #mayStart(entry: Entry): boolean {
+    const { queue, bytes } = entry;
+    const countedBytes = queue.waiting.has(entry) ? KINDS[queue.kind].waitingBytes : 0;
+    const mark = this.#hasExcessSessions(queue.tenant) ? CROWD_MARK : TRANSFER_MARK;
+    return this.#fitsAmongTransfers(entry) && this.#fits(bytes - countedBytes, mark);
+  }
+
+  #fitsAmongTransfers({ queue, bytes, request }: Entry): boolean {
     const { fairMark, excessMark } = KINDS[request.kind];
     const mark = this.#isFair(queue.heldBytes, bytes) ? fairMark : excessMark;
-    return this.#transferBytes + bytes <= this.#bytesMax * mark && this.#fits(bytes, TRANSFER_MARK);
+    return this.#transferBytes + bytes <= this.#bytesMax * mark;
   }
 
   #start(entry: Entry): void {
     const { queue, bytes } = entry;
     queue.running.add(entry);
     queue.heldBytes += bytes;
-    queue.movedMs = this.#world.clock.monotonicMs();
+    queue.admittedMs = this.#world.clock.monotonicMs();
+    queue.movedMs = queue.admittedMs;
     this.#count(bytes, bytes);
     entry.admission.resolve();
   }
@@ -308,7 +359,9 @@ export class MemoryBudget {
 
   /** Those that hold least come first, and of equal ones that which has stood longest. */
   #blockedInOrder(): Queue[] {
-    return [...this.#blocked].sort((a, b) => a.heldBytes - b.heldBytes || a.movedMs - b.movedMs);
+    return [...this.#blocked].sort(
+      (a, b) => a.heldBytes - b.heldBytes || a.admittedMs - b.admittedMs,
+    );
   }
 
   #dispatch(): void {
@@ -340,7 +393,8 @@ export class MemoryBudget {
   }
 
   #evictedBytes(): number {
-    return [...this.#evicted].reduce((sum, { bytes }) => sum + bytes, 0);
+    const sessionBytes = this.#sessions.evictedCount * CONNECTION_BYTES;
+    return [...this.#evicted].reduce((sum, { bytes }) => sum + bytes, sessionBytes);
   }
 
   /**
@@ -351,27 +405,42 @@ export class MemoryBudget {
   #evictFor(queue: Queue, comingBytes: number, nowMs: number): number {
     let [heldBytes, leftBytes] = [queue.heldBytes, comingBytes];
     for (const entry of [...queue.waiting]) {
-      const isOverdue = waitedMs(entry, nowMs) > entry.timeoutMs / 2;
+      const isOverdue = nowMs - Math.max(entry.sinceMs, queue.admittedMs) > entry.timeoutMs / 2;
       const isEntitled = isOverdue && this.#isFair(heldBytes, entry.bytes);
-      while (leftBytes < entry.bytes) {
-        const slow = this.#slowRival(queue);
-        const victim = slow ?? (isEntitled ? this.#excessive() : undefined);
-        if (victim === undefined) return leftBytes;
-        this.#stop(victim);
-        this.#evicted.add(victim);
-        victim.request.onEvict(slow ? tooSlow() : beyondShare());
-        leftBytes += victim.bytes;
+      // An eviction may close the connection on which the entry waits.
+      while (leftBytes < entry.bytes && queue.waiting.has(entry)) {
+        const bytes = this.#evictOne(entry, isEntitled);
+        if (bytes === null) return leftBytes;
+        leftBytes += bytes;
       }
+      if (!queue.waiting.has(entry)) continue;
       leftBytes -= entry.bytes;
       heldBytes += entry.bytes;
     }
     return leftBytes;
   }
 
-  /** A tenant that holds less is spared, so that nobody ends others' transfers by a flood. */
-  #slowRival({ heldBytes }: Queue): Entry | undefined {
+  /** @returns the bytes that will be freed; null when nothing may be evicted */
+  #evictOne(entry: Entry, isEntitled: boolean): number | null {
+    const slow = this.#slowRival(entry.queue);
+    const mayTakeSession = !slow && isEntitled && this.#fitsAmongTransfers(entry);
+    if (mayTakeSession && this.#evictSessionFor(entry.queue.tenant)) return CONNECTION_BYTES;
+    const victim = slow ?? (isEntitled ? this.#excessive() : undefined);
+    if (victim === undefined) return null;
+    this.#stop(victim);
+    this.#evicted.add(victim);
+    victim.request.onEvict(slow ? tooSlow() : beyondShare());
+    return victim.bytes;
+  }
+
+  /**
+   * A tenant that holds less is spared, so that nobody ends others' transfers by a flood. So are a
+   * tenant's own uploads while they keep the minimum rate together: they may share one uplink.
+   */
+  #slowRival({ heldBytes, tenant }: Queue): Entry | undefined {
     for (const rival of this.#queues.values()) {
       if (rival.heldBytes < heldBytes) continue;
+      if (rival.tenant === tenant && rival.kind === "upload" && !rival.rate.isTooLow) continue;
       for (const entry of rival.running) if (entry.rate.isTooLow) return entry;
     }
     return undefined;

@@ -5,8 +5,8 @@
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { ClientRate } from "./client_rate.ts";
 import { planOf, type Span } from "./http_rules.ts";
-import type { MemoryBudget, TransferRequest } from "./memory_budget.ts";
-import { downloadBytes, paced } from "./pacing.ts";
+import type { TransferRequest } from "./memory_budget.ts";
+import { downloadBytes, type Pacing, paced } from "./pacing.ts";
 import type { EdgeChunk, EdgeChunks, EdgeFile, EdgeFiles } from "./ports.ts";
 import type { EdgeStatus, ReadHead, ReadRequest } from "./words.ts";
 
@@ -22,9 +22,8 @@ export type OpenRead = {
 };
 
 /** The client of a download, as the memory budget sees it. */
-export type Downloader = Omit<TransferRequest, "kind" | "bytes"> & {
-  readonly memory: MemoryBudget;
-};
+export type Downloader = Omit<TransferRequest, "kind" | "bytes"> &
+  Pick<Pacing, "memory" | "releaseWhenSent">;
 
 export type ReadDeps = Downloader & {
   readonly files: EdgeFiles;
@@ -86,10 +85,16 @@ export async function* metered(chunks: AsyncIterable<EdgeChunk>, rate: ClientRat
 }
 
 /** @throws Overloaded */
-export async function admitDownload({ memory, ...client }: Downloader, bytes: number) {
+export async function admitDownload(downloader: Downloader, bytes: number) {
+  const { memory, releaseWhenSent = (release) => release(), ...client } = downloader;
   const transfer = memory.forTransfer({ ...client, kind: "download", bytes });
   await transfer.admitted;
-  return transfer;
+  const { rate } = transfer;
+  const release = () => {
+    rate.wait(); // a client that leaves the last frames unread is slow, too
+    releaseWhenSent(transfer.release);
+  };
+  return { rate, release };
 }
 
 export const headOnly = (head: ReadHead): OpenRead => ({ head, chunks: [], close: async () => {} });

@@ -58,6 +58,8 @@ export type OperationDeps = {
   readonly expiresMs: number | undefined;
   /** Called when the request holds so much of the memory budget that it needs no other limit. */
   readonly onTransfer: () => void;
+  /** Closes the connection, because others need its memory. */
+  readonly disconnect: () => void;
 };
 
 /**
@@ -112,8 +114,13 @@ export async function serveRequest(
   }
 }
 
-function downloaderOf(call: EdgeCall, { memory, tenant }: OperationDeps): Downloader {
-  return { memory, tenant, signal: call.signal, onEvict: (reason) => call.cutOff(reason) };
+function downloaderOf(call: EdgeCall, { memory, tenant, disconnect }: OperationDeps): Downloader {
+  return {
+    ...{ memory, tenant, signal: call.signal },
+    // Frames cannot be taken back from a socket.
+    onEvict: (reason) => (call.hasUnsentData ? disconnect() : call.cutOff(reason)),
+    releaseWhenSent: (release) => call.releaseWhenSent(release),
+  };
 }
 
 /** @throws Overloaded */

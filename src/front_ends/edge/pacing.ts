@@ -3,7 +3,7 @@
  * @module
  */
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import type { MemoryBudget } from "./memory_budget.ts";
+import type { MemoryBudget, Release } from "./memory_budget.ts";
 import type { EdgeChunks } from "./ports.ts";
 import { STRETCH_BYTES } from "./stretches.ts";
 
@@ -16,6 +16,8 @@ export type Pacing = {
   readonly read: (offsetBytes: number, lengthBytes: number) => EdgeChunks;
   /** Resolves when the consumer has let go of earlier chunks, if it keeps them for a while. */
   readonly flushed?: (() => Promise<void>) | undefined;
+  /** Delays a release while the consumer keeps chunks of a read that has ended. */
+  readonly releaseWhenSent?: (release: Release) => void;
 };
 
 /** Memory that a download reserves for {@link paced}. */
@@ -26,7 +28,7 @@ export const downloadBytes = (lengthBytes: number) => Math.min(lengthBytes, STRE
  * that a slow client holds that stretch, and nothing at its source.
  */
 export async function* paced(
-  { memory, read, flushed }: Pacing,
+  { memory, read, flushed, releaseWhenSent = (release) => release() }: Pacing,
   offsetBytes: number,
   lengthBytes: number,
 ): EdgeChunks {
@@ -40,7 +42,7 @@ export async function* paced(
       if (!readsAhead && at > offsetBytes) await flushed?.();
       yield* read(at, next - at);
     } finally {
-      if (readsAhead) memory.spare.giveBack(aheadBytes);
+      if (readsAhead) releaseWhenSent(() => memory.spare.giveBack(aheadBytes));
     }
     at = next;
   }

@@ -197,17 +197,25 @@ export class EdgeSession {
   end(code: number, reason: string): void {
     if (this.#isOver) return;
     this.#wire.close(code, reason);
-    this.closed(code, reason);
+    this.#finish(code, reason);
+  }
+
+  #evict(): void {
+    this.end(CLOSE.limit, "others need the memory of this connection");
   }
 
   /** Called when the socket is closed. */
   closed(code: number, reason: string): void {
+    this.#finish(code, reason);
+    this.#open?.release();
+  }
+
+  #finish(code: number, reason: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
     for (const call of this.#calls.values()) call.abort();
     if (this.#open === null) return;
-    const { identity, release } = this.#open;
-    release();
+    const { identity } = this.#open;
     const { peer } = this.#wire;
     this.#deps.onEvent({ kind: "edgeDisconnected", peer, user: identity.user, code, reason });
   }
@@ -230,8 +238,10 @@ export class EdgeSession {
         return;
       }
       const tenant = tenantOf(token);
+      const isIdle = () => this.#calls.size === 0;
+      const release = memory.forSession({ tenant, isIdle, onEvict: () => this.#evict() });
       this.#open = {
-        ...{ identity, token, tenant, release: memory.forSession(tenant) },
+        ...{ identity, token, tenant, release },
         frameBytes: hello.frameBytes === undefined ? null : frameBytes,
         expiresAtMs: this.#deps.nowMs() + (identity.lastsMs ?? Infinity),
       };
@@ -337,6 +347,7 @@ export class EdgeSession {
         ...{ watches, limits, memory, user, canWrite, expiresMs, writeBytesMax },
         tenant: open.tenant,
         onTransfer: uncount,
+        disconnect: () => this.#evict(),
         files: confined(files, scope),
         stalls: this.#stalls,
       });
