@@ -115,6 +115,7 @@ export class BlockStore {
       quotas: tiers.quotas,
       lose: (index, error) => this.#lose(index, error),
       relist: (index) => this.recovery.relist(index),
+      mayUse: (id, index) => this.#reservations.mayUse(id, index),
     });
     this.overflow = new OverflowBlocks({
       ...deps,

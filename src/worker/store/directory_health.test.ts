@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { Latch } from "../../base/world/waiting.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
+import { movableSink } from "../streams/movable_sink.ts";
 import type { BlockStore } from "./block_store.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
 import { IMMOVABLE_CHECKS_MAX, STALLED_CHECKS_MAX } from "./disk_stalls.ts";
@@ -152,7 +154,7 @@ for (const thaws of [true, false])
       const { disk, reached, freeze, thaw } = freezableDisk();
       const store = await open(folder, disk);
       const { health } = store;
-      health.immovableWriterCount = 1;
+      health.addImmovable(id(1));
       freeze();
       const writing = write(store, id(1), BYTES);
       await reached.wait();
@@ -166,3 +168,49 @@ for (const thaws of [true, false])
       assert.equal(health.canCache, thaws);
       await store.close();
     }));
+
+test("a writer that cannot move, and does not use the disk, delays nobody", () =>
+  inFolder(async (folder) => {
+    const { disk, reached, freeze, thaw } = freezableDisk();
+    const store = await open(folder, disk);
+    store.health.addImmovable(id(1));
+    freeze();
+    const failed = assert.rejects(write(store, id(2), BYTES), /has not answered/);
+    await reached.wait();
+    while (store.health.canCache) store.health.checkStalls();
+    await failed;
+    thaw();
+    await store.close();
+  }));
+
+test("a writer that can move leaves a hung disk, on which one that cannot goes on waiting", () =>
+  inFolder(async (folder) => {
+    const { disk, reached, freeze, thaw } = freezableDisk();
+    const store = await open(folder, disk);
+    const { health } = store;
+    health.addImmovable(id(1));
+    const [writer, aborted] = [
+      await store.createWriter(id(2), { reserveBytes: BYTES.length, isPinned: false }),
+      new Latch(),
+    ];
+    const opening = Promise.resolve({
+      append: writer.append.bind(writer),
+      flush: () => writer.flush(),
+      commit: () => writer.commit().then(() => null),
+      abort: () => writer.abort().then(() => aborted.open()),
+    });
+    const sink = await movableSink(opening, id(2), health);
+    freeze();
+    const waiting = write(store, id(1), BYTES);
+    await reached.wait();
+    using payload = dataPlane().pool.keep(BYTES);
+    await sink.append(payload);
+    const failed = assert.rejects(sink.flush(), /has not answered for 20 s/);
+    while (health.canCache) health.checkStalls();
+    await failed;
+    await sink.abort();
+    thaw();
+    await Promise.all([waiting, aborted.wait()]);
+    assert.deepEqual([store.blockIds(), store.isBeingWritten(id(2))], [[id(1)], false]);
+    await store.close();
+  }));

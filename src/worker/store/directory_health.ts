@@ -11,6 +11,7 @@
  */
 
 import { RockpoolError } from "../../base/common/errors.ts";
+import type { BlockId } from "../../base/common/ids.ts";
 import { formatSize } from "../../base/common/units.ts";
 import { SingleFlight } from "../../base/world/concurrency.ts";
 import type { Timer, Timers } from "../../base/world/ports.ts";
@@ -34,6 +35,8 @@ type Parts = Pick<BlockStoreDeps, "reclaim"> & {
   readonly lose: (directory: number, error: RockpoolError) => Promise<void>;
   /** Lists the blocks of a lost directory again. */
   readonly relist: (directory: number) => Promise<void>;
+  /** See `Reservations.mayUse`. */
+  readonly mayUse: (blockId: BlockId, directory: number) => boolean;
   readonly onEvent: (event: BlockStoreEvent) => void;
 };
 
@@ -45,7 +48,9 @@ type Fault = {
 
 export class DirectoryHealth {
   /** The open writes of Alluxio's clients, which never go on with another worker. */
-  immovableWriterCount = 0;
+  readonly #immovable = new Set<{ readonly blockId: BlockId }>();
+  /** The pending calls of other writers. */
+  readonly #movable = new Map<(error: RockpoolError) => void, BlockId>();
   readonly #parts: Parts;
   readonly #faults = new Map<number, Fault>();
   /** Their folders were missing at the last check. Whoever removes them may still be at work. */
@@ -75,6 +80,21 @@ export class DirectoryHealth {
     this.#faults.set(directory, { kind, text: `${root} is unusable${until}: ${error.message}` });
   }
 
+  /** If the block's disk hangs, its calls get more time. @returns a function that ends this */
+  addImmovable(blockId: BlockId): () => void {
+    const writer = { blockId };
+    this.#immovable.add(writer);
+    return () => this.#immovable.delete(writer);
+  }
+
+  /** Stops waiting for a call once its block's disk hangs, however long that disk's calls get. */
+  unlessHung<T>(blockId: BlockId, call: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#movable.set(reject, blockId);
+      void call.then(resolve, reject).then(() => this.#movable.delete(reject));
+    });
+  }
+
   /** Checks again and again, until `close`. */
   start(): void {
     if (this.#isClosed) return;
@@ -87,9 +107,12 @@ export class DirectoryHealth {
 
   /** Makes no call of a disk, unlike `check`. */
   checkStalls(): void {
-    const { directories, quotas, lose } = this.#parts;
+    const { directories, quotas, lose, mayUse } = this.#parts;
     for (const [directory, stalls] of directories.stalls.entries()) {
-      const error = stalls.check(this.immovableWriterCount === 0);
+      const isHeld = [...this.#immovable].some(({ blockId }) => mayUse(blockId, directory));
+      const error = stalls.check(!isHeld);
+      if (error !== null && stalls.error === null)
+        for (const [reject, id] of this.#movable) if (mayUse(id, directory)) reject(error);
       if (quotas.isClosed(directory)) continue;
       if (error !== null) {
         const text = `${directories.at(directory).root} is unusable: ${error.message}`;

@@ -4,9 +4,10 @@
  * reads.
  *
  * The writes that wait for a hung disk then fail, as do new ones, so that their clients go to other
- * workers. If a client cannot do that, they get as long as it waits. The system may still carry
- * them out; the disk counts as hung until it has. Reads go on waiting, since the system would fill
- * a buffer that has another use by then.
+ * workers. If a client of this disk cannot do that, they get as long as it waits, and the other
+ * clients leave theirs behind (streams/movable_sink.ts). The system may still carry them out; the
+ * disk counts as hung until it has. Reads go on waiting, since the system would fill a buffer that
+ * has another use by then.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";

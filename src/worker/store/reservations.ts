@@ -59,8 +59,8 @@ export type ReservationParts = {
 
 export class Reservations {
   readonly #parts: ReservationParts;
-  /** Blocks that are being written. Each has one writer. */
-  readonly #writing = new Set<BlockId>();
+  /** Blocks that are being written, with their directories once placed. Each has one writer. */
+  readonly #writing = new Map<BlockId, number | null>();
   /** Sum of `aheadBytes` over all blocks that are being written. */
   #aheadBytes = 0;
 
@@ -73,7 +73,13 @@ export class Reservations {
   }
 
   ids(): Iterable<BlockId> {
-    return this.#writing;
+    return this.#writing.keys();
+  }
+
+  /** Whether the block is being written there. One without a place yet may be evicting anywhere. */
+  mayUse(id: BlockId, directory: number): boolean {
+    const placed = this.#writing.get(id);
+    return placed === null || placed === directory;
   }
 
   /** Becomes the only writer of a block. @throws RockpoolError ALREADY_EXISTS */
@@ -92,7 +98,7 @@ export class Reservations {
       if (leaving === undefined) break;
       await leaving;
     }
-    this.#writing.add(blockId);
+    this.#writing.set(blockId, null);
   }
 
   /** An empty reservation, by which a partial block grows. */
@@ -117,6 +123,7 @@ export class Reservations {
   async succeed(partial: BlockEntry): Promise<Reservation> {
     const blockId = wholeIdOf(partial.id);
     await this.#claim(blockId, true);
+    this.#writing.set(blockId, partial.directory);
     return { ...this.beside(partial), blockId };
   }
 
@@ -142,6 +149,7 @@ export class Reservations {
     const wish = { expectedBytes: options.expectedBytes, ...options.place, among };
     try {
       const ahead = await this.#openAhead(options, wish);
+      this.#writing.set(blockId, ahead?.directory ?? null);
       // With a leading spread, V8 would create hidden classes for each reservation.
       if (ahead !== null) return Object.assign(rest, ahead);
       const directory = await room.make(
@@ -149,6 +157,7 @@ export class Reservations {
         (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish, isExtra),
         ({ victims }) => evict(victims),
       );
+      this.#writing.set(blockId, directory);
       return { directory, bytes, aheadBytes: 0, ...rest };
     } catch (error) {
       this.#writing.delete(blockId);

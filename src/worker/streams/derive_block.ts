@@ -21,17 +21,19 @@ import {
 import { bidi, type ServiceTable } from "../../network/rpc/service.ts";
 import type { Pieces } from "../fetch/ordered_read.ts";
 import type { Extension } from "../store/block_store.ts";
-import { type OverflowingWrite, openOverflowing } from "./overflow_write.ts";
+import { movableSink } from "./movable_sink.ts";
+import { openOverflowing } from "./overflow_write.ts";
 import type { WholeBlockDeps } from "./whole_block.ts";
 import { readWholeBlock } from "./whole_block.ts";
 import type { WriteDeps } from "./write_block.ts";
+import type { Sink } from "./write_ufs_file.ts";
 
 type Deps = WholeBlockDeps &
   Pick<WriteDeps, "clock" | "usage" | "access" | "committer" | "leaderCalls">;
 
 /** The base has the length 0 if there is none. */
 type Block = Extension & { readonly mayOverflow: boolean };
-type Writer = Pick<OverflowingWrite, "lengthBytes" | "append" | "commit" | "abort">;
+type Writer = Sink & { readonly lengthBytes: number };
 
 const FILES_MAX = 1000;
 const BASES_PER_FILE_MAX = 64;
@@ -141,7 +143,7 @@ class Derivation {
     const endBytes = startBytes + (copiedBytes ?? data?.length ?? zeroBytes ?? 0);
     if (endBytes <= startBytes || endBytes > lengthBytes || (isCopy && endBytes > base.lengthBytes))
       throw invalid(`Block ${id} cannot take bytes ${startBytes} to ${endBytes}`);
-    this.#writer ??= await this.#open(copiedBytes === base.lengthBytes);
+    this.#writer ??= await this.#openMovable(copiedBytes === base.lengthBytes);
     const writer = this.#writer;
     const own = isCopy
       ? null
@@ -151,6 +153,18 @@ class Derivation {
       using payload = available.slice(0, endBytes - writer.lengthBytes);
       await writer.append(payload);
     }
+  }
+
+  async #openMovable(beginsWithBase: boolean): Promise<Writer> {
+    const opening = this.#open(beginsWithBase);
+    const sink = await movableSink(opening, this.#block.id, this.#deps.store.health);
+    const writer = await opening;
+    return {
+      ...sink,
+      get lengthBytes() {
+        return writer.lengthBytes;
+      },
+    };
   }
 
   async #open(beginsWithBase: boolean): Promise<Writer> {
@@ -169,6 +183,7 @@ class Derivation {
         await writer.append(payload);
         counters.bytesWritten += payload.length;
       },
+      flush: () => writer.flush(),
       async commit(isWithFile) {
         await writer.commit();
         await committer.commitWritten(id, reserveBytes, isWithFile);

@@ -74,14 +74,15 @@ export function createLocalBlockHandler(
     let write: LocalBlock | null = null;
     let blockId: BlockId | null = null;
     let mayGoOn = false;
+    let endImmovable = () => {};
     counters.writesActive++;
-    store.health.immovableWriterCount++;
     try {
       for await (const request of requests) {
         const bytes = Math.max(0, request.spaceToReserve ?? CHUNK_BYTES);
         if (write === null) {
           blockId = requiredBlockId(request.blockId);
           await access.write(context, blockId);
+          endImmovable = store.health.addImmovable(blockId);
           const isPinned = request.pinOnCreate === true;
           // Such a client does not wait for room: it goes on with UFS_FALLBACK_BLOCK.
           const mayOverflow = request.cleanupOnFailure === false;
@@ -120,7 +121,7 @@ export function createLocalBlockHandler(
       throw forJava(error);
     } finally {
       counters.writesActive--;
-      store.health.immovableWriterCount--;
+      endImmovable();
       if (write !== null && blockId !== null)
         if (mayGoOn && !context.signal.aborted) localWrites.endLater(blockId, write);
         else await localWrites.end(blockId, write);

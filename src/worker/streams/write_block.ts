@@ -43,6 +43,7 @@ import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import { meteredSink } from "./metered_sink.ts";
 import type { Mounts } from "./mounts.ts";
+import { movableSink } from "./movable_sink.ts";
 import { OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { Receipts } from "./receipts.ts";
 import { SmallCopy } from "./small_copy.ts";
@@ -87,6 +88,7 @@ function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
 
 export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, WriteResponseInit> {
   const copyDeps = forCopies(deps);
+  const { health } = deps.store;
   return async (requests, out, context) => {
     let sink: Sink | null = null;
     let blocks: BlocksAlong | null = null;
@@ -94,6 +96,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     let mayCommit = true;
     let isWithFile = false;
     let isJava = false;
+    let endImmovable = () => {};
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
@@ -102,7 +105,6 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
         if (sink === null) {
           // Only Rockpool's clients announce an explicit commit.
           isJava = message.isCommitExplicit !== true;
-          if (isJava) deps.store.health.immovableWriterCount++;
           mayCommit = isJava;
           const waitMaxMs = isJava ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
           const wait = { waitSignal: context.signal, waitMaxMs };
@@ -112,7 +114,10 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           positionBytes = begun?.lengthBytes ?? 0;
           const isRepeat = message.isRepeat === true;
           if (command?.type !== RequestType.UFS_FILE) {
-            const opening = begun?.sink ?? openSink(command, deps, { wait, isSpareOnly }, isRepeat);
+            const blockId = (command?.id ?? -1n) as BlockId; // checked by `createWriter`
+            let opening = begun?.sink ?? openSink(command, deps, { wait, isSpareOnly }, isRepeat);
+            if (isJava) endImmovable = health.addImmovable(blockId);
+            else opening = movableSink(Promise.resolve(opening), blockId, health);
             sink = await meteredSink(opening, command, context, deps.usage);
             continue;
           }
@@ -122,7 +127,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             const short = { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS };
-            return openCopySink(block, copyDeps, { wait: short, isSpareOnly });
+            const copy = openCopySink(block, copyDeps, { wait: short, isSpareOnly });
+            return movableSink(copy, block.id as BlockId, health); // it has an id
           };
           blocks = new BlocksAlong({ open, workerId: deps.workerId, onEvent: deps.onEvent });
         } else if (blocks !== null && command?.type === RequestType.ALLUXIO_BLOCK) {
@@ -156,7 +162,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       throw isJava ? forJava(error) : error;
     } finally {
       deps.counters.writesActive--;
-      if (isJava) deps.store.health.immovableWriterCount--;
+      endImmovable();
       await Promise.all([sink?.abort(), blocks?.abort()]);
     }
   };
