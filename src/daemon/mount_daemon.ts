@@ -281,12 +281,13 @@ class MountDaemon implements Daemon {
     await poll(() => device.isDrained, { everyMs: DRAIN_POLL_MS, timeoutMs: DRAIN_MS });
     await dataPlane().settled();
     const suspended = await files.suspend();
-    if (recovery.prepareHandover()) {
+    const error = recovery.prepareHandover();
+    if (error === null) {
       this.#log("info", "handedOver");
       this.#context.telemetry.logger.flush();
       endHard();
     }
-    this.#log("error", "handoverCancelled");
+    this.#log("error", "handoverCancelled", { error });
     for (const resume of suspended) resume();
     device.unpause();
     this.#isHandingOver = false;

@@ -3,17 +3,20 @@
  * @module
  */
 import { rmSync } from "node:fs";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { PidFile } from "../../../tools/processes/pid_file.ts";
 import type { SavedState } from "./rows.ts";
+import { draftOf } from "./saved_draft.ts";
 import { Standby } from "./standby.ts";
 import { PID_FILE_VARIABLE, StateFolder } from "./state_folder.ts";
-import { readStateLog, StateLog } from "./state_log.ts";
+import { LOG_VERSION, readStateLog, StateLog } from "./state_log.ts";
 
 export class Recovery {
   readonly folder: StateFolder;
   readonly log: StateLog;
   readonly #onFailure: (error: unknown) => void;
   #standby: Standby | null = null;
+  #mainScript: string | null = null;
 
   /** @param onFailure the mount goes on, but would not survive this process at the moment */
   constructor(path: string, onFailure: (error: unknown) => void) {
@@ -27,6 +30,7 @@ export class Recovery {
     const { folder } = this;
     folder.create();
     folder.countStart(Date.now());
+    this.#mainScript = mainScript;
     folder.setSuccessor(mainScript);
     folder.note("server", process.pid);
     const pidFile = process.env[PID_FILE_VARIABLE];
@@ -47,9 +51,26 @@ export class Recovery {
     process.once("exit", () => this.#standby !== null && process.kill(process.pid, "SIGKILL"));
   }
 
-  /** Writes all rows. @returns whether a next process would resume from them */
-  prepareHandover(): boolean {
-    return this.#standby?.isRunning === true && this.log.snapshot();
+  /**
+   * Writes all rows, once the files are suspended.
+   * @returns why the next process would not resume from them, or null if it would
+   */
+  prepareHandover(): RockpoolError | null {
+    if (this.#standby?.isRunning !== true || !this.log.snapshot())
+      return new RockpoolError("UNAVAILABLE", "The mount has no standby, or cannot save its state");
+    if (!this.#wouldLoseDrafts()) return null;
+    this.folder.setSuccessor(this.#mainScript); // nor may a crash start that build
+    return new RockpoolError(
+      "FAILED_PRECONDITION",
+      "The older version could lose files that are being written",
+      "Close them and try again, or mount again",
+    );
+  }
+
+  #wouldLoseDrafts(): boolean {
+    if ((this.folder.successorVersion ?? LOG_VERSION) >= LOG_VERSION) return false;
+    const { rows } = readStateLog(this.folder.log).files;
+    return [...rows.values()].some((row) => draftOf(row) !== row.draft);
   }
 
   /** The mount is about to end. No process may resume from the log, which now falls behind. */

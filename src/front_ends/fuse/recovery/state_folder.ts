@@ -4,7 +4,8 @@
  *     log            see state_log.ts
  *     spool/         drafts and removed files that are too large for memory
  *     device         the number of the mount, such as 0:52
- *     program        two lines: the Node.js and the script of the next process
+ *     program        lines: the Node.js and the script of the next process, and from 0.7.0 on
+ *                    the newest version of the log that it reads
  *     metrics        the port of its metrics, if it serves them
  *     starts         the times of recent starts, one per line
  *     ROLE.pid       the processes that hold /dev/fuse; standby and keeper as descriptor 3
@@ -15,6 +16,7 @@ import { join } from "node:path";
 import { codeOf, RockpoolError } from "../../../base/common/errors.ts";
 import { PidFile } from "../../../tools/processes/pid_file.ts";
 import type { ProcessIdentity } from "../../../tools/processes/process_table.ts";
+import { LOG_VERSION } from "./state_log.ts";
 
 /** Tells a mount's process its folder. Without one, the mount ends with the process. */
 export const STATE_VARIABLE = "ROCKPOOL_FUSE_STATE";
@@ -90,9 +92,16 @@ export class StateFolder {
     this.#write("metrics", `${port}`);
   }
 
-  /** @param mainScript null: the standby starts no process, because another program will */
+  /** @param mainScript of this build. Null: the standby starts no process, as another program will */
   setSuccessor(mainScript: string | null): void {
-    this.#write("program", mainScript === null ? "" : `${process.execPath}\n${mainScript}\n`);
+    const program = `${process.execPath}\n${mainScript}\n${LOG_VERSION}\n`;
+    this.#write("program", mainScript === null ? "" : program);
+  }
+
+  /** The newest version of the log that the next process reads. Null if that process is unknown. */
+  get successorVersion(): number | null {
+    const program = this.#read("program");
+    return program ? Number(program.split("\n")[2] || 1) : null;
   }
 
   /** @throws RockpoolError UNAVAILABLE in a crash loop */

@@ -10,6 +10,7 @@
  *
  * `fuse restart` is refused by a build that cannot read the log. So the version is that which the
  * next process needs: 2 while the row of a file has `needsLeases`, and else 1. Frames are the same.
+ * That spares the mount a pause. Files may change until it has paused, so recovery.ts checks again.
  * @module
  */
 import {
@@ -25,6 +26,7 @@ import { deserialize, serialize } from "node:v8";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { FileRow, Recorder, RowSource, SavedState, SavedTable, TableName } from "./rows.ts";
 
+export const LOG_VERSION = 2;
 const HEADER = Buffer.from("RPMS\x01\0\0\0", "latin1");
 const LEASES_HEADER = Buffer.from("RPMS\x02\0\0\0", "latin1");
 const LENGTH_BYTES = 4;
