@@ -17,7 +17,11 @@ describe("open files on a mount", { skip: reasonNotToMount() }, () => {
   const { at, open, text } = mounted;
 
   test("after a crash, a closed partial output loses its name, and a lock or open log keeps it", async () => {
-    const files = { lock: await open(at("/lock"), "wx"), out: await open(at("/out"), "w") };
+    const files = {
+      lock: await open(at("/lock"), "wx"),
+      log: await open(at("/log"), "w"),
+      out: await open(at("/out"), "w"),
+    };
     for (const [name, file] of Object.entries(files)) {
       await file.write("first");
       const isShown = async () => (await text(`/${name}`).catch(() => null)) === "first";
@@ -26,14 +30,18 @@ describe("open files on a mount", { skip: reasonNotToMount() }, () => {
     for (const file of Object.values(files)) await file.write("lost");
     process.kill(await mounted.pid(0), "SIGKILL");
     for (const file of Object.values(files)) await assert.rejects(file.sync(), { code: "EIO" });
-    assert.deepEqual(await readdir(at("/")), ["lock", "out"]);
+    assert.deepEqual(await readdir(at("/")), ["lock", "log", "out"]);
+    const reopened = await open(at("/log"), "a");
     for (const file of Object.values(files)) await assert.rejects(file.close(), { code: "EIO" });
     await mounted.cluster.until(
       "it is set aside",
       async () => !(await mounted.files.exists("/out")),
     );
-    const [lock, aside] = await readdir(at("/"));
-    assert.deepEqual([lock, await text(`/${aside}`)], ["lock", "first"]);
+    await reopened.write(", more");
+    await reopened.close();
+    const [lock, log, aside] = await readdir(at("/"));
+    assert.deepEqual([lock, log, await text(`/${aside}`)], ["lock", "log", "first"]);
+    assert.equal(await text("/log"), "first, more");
   });
 
   test("THROUGH evicts nothing, and still lets a file larger than the cache be patched", async () => {

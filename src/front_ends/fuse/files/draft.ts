@@ -47,7 +47,7 @@ export type DraftParts = {
   readonly inheritsHeaders: boolean;
 };
 
-type New = { readonly kind: "new"; order: Order; attributes?: NewAttributes | undefined };
+type New = { readonly kind: "new"; order: Order };
 type Placed = Exclude<Order, "appended">;
 
 /** The name of a new file is held by its first upload, or by the `creation` detached from that. */
@@ -67,6 +67,8 @@ function isOvertaken(error: unknown): boolean {
 export class Draft {
   modified = instantOf(Date.now());
   overwriteCount = 0;
+  /** Deferred for a new file. After a restart, that can go on as another kind of draft. */
+  attributes: NewAttributes | undefined;
   #state: DraftState;
   readonly author: Identity;
   readonly extents: Extents;
@@ -92,10 +94,6 @@ export class Draft {
   /** It owes nothing to the committed version. */
   get isWhole(): boolean {
     return "upload" in this.#state;
-  }
-
-  get attributes(): NewAttributes | undefined {
-    return this.#state.kind === "new" ? this.#state.attributes : undefined;
   }
 
   get #upload(): Upload | null {
@@ -135,10 +133,8 @@ export class Draft {
   }
 
   touch(writer: Identity): void {
-    const state = this.#state;
     this.modified = instantOf(Date.now());
-    if (state.kind === "new" && state.attributes?.mtime)
-      state.attributes = { ...state.attributes, mtime: undefined };
+    if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
     this.#versions.fence ??= this.#parts.view.cluster.fenceOf(writer);
   }
 
@@ -232,7 +228,7 @@ export class Draft {
     if (state.kind === "patch") this.#state = { kind: "rewrite", order: state.order, upload };
     else if (state.kind === "rewrite" || state.creation !== null) state.upload = upload;
     const sentBytes = upload.lengthBytes;
-    if (sentBytes === 0 && this.#parts.retainsWriteThrough) await upload.retain(this.#parts.spool);
+    if (sentBytes === 0 && this.#parts.retainsWriteThrough) await upload.retain();
     await upload.fill(bytes, endBytes);
     this.#noteSent(upload, sentBytes, endBytes);
     this.#releaseUnused();
@@ -278,8 +274,10 @@ export class Draft {
     if (this.#isBound) await this.spill(this.#creation);
     const empty = new Draft(this.#parts, this.#node, this.author, this.#state);
     empty.#versions.fence = this.#versions.fence;
+    empty.attributes = this.attributes;
     return empty.commit(base, options).finally(() => {
       this.#state = { kind: "patch", order: "random" };
+      this.attributes = undefined;
       this.extents.forgetTruncation();
       return empty.close();
     });
@@ -290,14 +288,14 @@ export class Draft {
     const state = this.#state;
     if (state.kind !== "new" || state.creation !== null) return false;
     const leaderMs = Math.max(state.upload.leaderMs, changedMsOf(known));
-    state.attributes = withDeferred(state.attributes, change, leaderMs);
+    this.attributes = withDeferred(this.attributes, change, leaderMs);
     return true;
   }
 
   /** Sets the deferred attributes now. @returns the file's status then */
   async sendAttributes(status: FileStatus): Promise<FileStatus> {
     const now = await this.#versions.setAttributes(status, this.attributes);
-    if (this.#state.kind === "new") this.#state.attributes = undefined;
+    this.attributes = undefined;
     return now;
   }
 
@@ -390,7 +388,8 @@ export class Draft {
     );
     const { author, fence } = this.#versions;
     const parts = { buffer: this.extents.save(), leased, creation: this.#creation?.saved };
-    return writeDraft({ ...this.#state, ...parts, author, fence, modified: this.modified });
+    const { modified, attributes } = this;
+    return writeDraft({ ...this.#state, ...parts, author, fence, modified, attributes });
   }
 
   async restore(saved: SavedDraft): Promise<void> {
@@ -399,11 +398,11 @@ export class Draft {
     );
     for (const lease of leases) this.#leases.add(lease);
     await this.extents.restore(saved.buffer, extents);
-    if (creation !== undefined)
-      this.#state = { kind: "new", order, creation, upload: null, attributes: saved.attributes };
+    if (creation !== undefined) this.#state = { kind: "new", order, creation, upload: null };
     else if (order === "appended") this.#state = APPEND;
     else this.#state = kind === "rewrite" ? { kind, order, upload: null } : { kind, order };
     this.modified = saved.modified;
+    this.attributes = saved.attributes;
     this.#versions.fence = saved.fence;
   }
 

@@ -27,13 +27,11 @@ import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { draftOf, rowFieldsOf } from "../recovery/saved_draft.ts";
 import { APPEND, Draft, type DraftParts, type DraftState } from "./draft.ts";
 import { publicationOf, type Trigger } from "./publication.ts";
-import { MEMORY_BYTES_MAX } from "./scratch.ts";
+import { MEMORY_BYTES_MAX, SPOOLED_BYTES_MAX } from "./scratch.ts";
 import { unfinishedPath } from "./unfinished.ts";
 import type { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 
-/** A file that grows at its end is committed or streamed before more than this is spooled. */
-const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 /** Other hosts see appended bytes after this time. */
 const APPENDED_MS = 1000;
 const RETRY_MS = 1000;
@@ -81,7 +79,7 @@ export class OpenFile implements OpenVersion {
   #statusAt: number;
   #reader: VersionReader | null = null;
   #draft: Draft | null = null;
-  /** A program here has created or emptied it. */
+  /** A program here has created or emptied it, and has left no holes for other hosts to fill. */
   #wasEmptied = false;
   #timer: NodeJS.Timeout | undefined;
   readonly #firstContent: FirstContent<OpenFile>;
@@ -234,8 +232,8 @@ export class OpenFile implements OpenVersion {
   }
 
   /** The last descriptor whose writes are lost is closed. */
-  closeLost(writer: Identity, isExclusive: boolean): Promise<void> {
-    return this.inTurn(() => this.#firstContent.setAside(writer, isExclusive));
+  closeLost(writer: Identity, isExclusive: boolean, hasWriter: () => boolean): Promise<void> {
+    return this.inTurn(() => this.#firstContent.setAside(writer, isExclusive, hasWriter));
   }
 
   /** Undoes an open that has created or emptied the file, unless something is written. */
@@ -299,7 +297,7 @@ export class OpenFile implements OpenVersion {
     if (this.#draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
     return this.inTurn(async () => {
       // A program that reads its own bytes back does not follow the file.
-      if (this.#draft?.stream && (!writes || this.hasOnlyAppends)) await this.#publish("read");
+      if (this.#draft?.isLeased && (!writes || this.hasOnlyAppends)) await this.#publish("read");
       const draft = this.#draft;
       if (draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
       if (draft.stream !== null) {
@@ -406,11 +404,12 @@ export class OpenFile implements OpenVersion {
       if (!isWritten) return this.#write(opener, offset, bytes, isAppended);
     }
     if (stream !== null) await this.#orLose(draft, draft.writeToStream(stream, bytes));
+    const { localBytes } = draft.extents;
+    if (localBytes < MEMORY_BYTES_MAX || !draft.isInOrder || this.isRemoved) return;
     // A program that also reads may come back to its bytes, which is cheaper in the spool.
-    const isEager = this.#mayStream(draft) && !opener.reads;
-    const limitBytes = stream?.copyBytesMax ?? (isEager ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX);
-    const isFull = draft.extents.localBytes >= Math.max(limitBytes, MEMORY_BYTES_MAX);
-    if (isFull && draft.isInOrder && !this.isRemoved) await this.#drain(draft);
+    const isDue = localBytes >= SPOOLED_BYTES_MAX || (this.#mayStream(draft) && !opener.reads);
+    if (stream === null ? isDue : this.#parts.spool.isShortFor(localBytes))
+      await this.#drain(draft);
   }
 
   /** @returns false if it had to drain the draft instead */
@@ -431,7 +430,7 @@ export class OpenFile implements OpenVersion {
   #mayStream({ isWhole, state, extents }: Draft): boolean {
     const isFirst = state.kind === "patch" && this.#wasEmptied && this.status.lengthBytes === 0;
     // Other hosts may be filling the holes of a patch.
-    return isWhole || (isFirst && extents.writtenBytes === extents.writtenEndBytes);
+    return isWhole || (isFirst && extents.writtenBytes === this.lengthBytes);
   }
 
   /** Moves local bytes to the cluster. */
@@ -522,6 +521,7 @@ export class OpenFile implements OpenVersion {
     const files = EARLY.includes(trigger) && (await this.clientOf(draft.author)).files;
     const defers = files && storesInUfs(await files.writeTypeAt(this.status.path));
     this.awaitsStore ||= defers;
+    this.#wasEmptied &&= part === "all";
     const hasPages = node.pagesVersion === versionOf(this.status);
     const isLog = this.hasOnlyAppends;
     this.#statusAt = Number.POSITIVE_INFINITY;

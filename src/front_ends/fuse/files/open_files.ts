@@ -484,8 +484,9 @@ export class OpenFiles {
       const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
       await this.locks.release(handle);
       await commit;
+      const hasWriter = () => this.#handlesOf(file.node).some(({ writes }) => writes);
       if (hasLostWrites(handle) && !this.hasLostWrites(file.node))
-        await file.closeLost(handle.identity, handle.isExclusive);
+        await file.closeLost(handle.identity, handle.isExclusive, hasWriter);
     } finally {
       this.#handles.delete(number);
       this.#parts.recorder.touch("handles", number);

@@ -84,3 +84,22 @@ test("a full disk loses nothing of what a scratch had before", async (context) =
     unmount();
   }
 });
+
+test("the copies of streams share half of the disk", async (context) => {
+  const disk = mkdtempSync(join(tmpdir(), "rockpool-copies-"));
+  after(() => rmSync(disk, { recursive: true }));
+  const unmount = mountTmpfs(disk, 16 * MEMORY_BYTES_MAX);
+  if (unmount === null) return context.skip(NO_TMPFS);
+  const spool = new Spool(disk, 100 * MEMORY_BYTES_MAX);
+  const copies = [new Scratch(spool), new Scratch(spool)];
+  const piece = Buffer.alloc(2 * MEMORY_BYTES_MAX, "x");
+  try {
+    while (!copies.some(({ lengthBytes }) => spool.isShortFor(lengthBytes)))
+      for (const copy of copies) await copy.write(copy.lengthBytes, piece);
+    for (const copy of copies) assert.equal(copy.lengthBytes, 4 * MEMORY_BYTES_MAX);
+    assert.equal(spool.isShortFor(4096), false, "a tiny copy stays");
+  } finally {
+    for (const copy of copies) await copy.close();
+    unmount();
+  }
+});

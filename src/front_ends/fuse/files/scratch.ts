@@ -17,6 +17,8 @@ import type { OpenedFile } from "../../../client/read/opened_file.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 
 export const MEMORY_BYTES_MAX = 1024 * 1024;
+/** A file that grows at its end is committed or streamed before more than this is spooled. */
+export const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The folder of the local files, and how much they may take together. */
 export class Spool {
@@ -32,11 +34,13 @@ export class Spool {
     this.limitBytes = limitBytes;
   }
 
-  /** Half of what both its limit and its disk leave. */
-  spareBytes(): number {
+  /** Whether a stream's copy must leave. All of them share half of the limit and of the disk. */
+  isShortFor(copyBytes: number): boolean {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = statfsSync(this.#folder);
-    return Math.min(this.limitBytes - this.#usedBytes, bavail * bsize) / 2;
+    const halfBytes = Math.min(this.limitBytes, this.#usedBytes + bavail * bsize) / 2;
+    // Each piece that leaves takes a lease, so none is tiny, even if idle files hold that half.
+    return this.#usedBytes >= halfBytes && copyBytes >= Math.min(halfBytes / 16, SPOOLED_BYTES_MAX);
   }
 
   /** @throws RockpoolError RESOURCE_EXHAUSTED */

@@ -19,7 +19,6 @@ import type { Identity } from "../host/identities.ts";
 import type { SavedLease } from "../recovery/rows.ts";
 import { changedMsOf } from "./deferred_attributes.ts";
 import type { Bytes } from "./extents.ts";
-import type { Spool } from "./scratch.ts";
 
 export class Upload implements Bytes {
   /** True for the first version of a new file, which has its name from the start. */
@@ -29,8 +28,6 @@ export class Upload implements Bytes {
   lengthBytes = 0;
   /** Workers keep the bytes up to here. The draft must keep a copy of the rest. */
   retainedBytes = Number.POSITIVE_INFINITY;
-  /** The share of the spool for that copy. */
-  copyBytesMax = Number.POSITIVE_INFINITY;
   /** Its blocks are in the cache only for the sake of `detach`. */
   hasSurplusBlocks = false;
   /** The program has changed bytes that are sent. */
@@ -80,12 +77,11 @@ export class Upload implements Bytes {
   }
 
   /** Lets a write-through be detached. THROUGH evicts nothing for that. Precedes the first byte. */
-  async retain(spool: Spool): Promise<void> {
+  async retain(): Promise<void> {
     if (this.#out.writeType === "CACHE_THROUGH") this.#out.retainBlocks();
     if (this.#out.writeType !== "THROUGH") return;
     this.retainedBytes = await this.#out.retainInFreeSpace();
     this.hasSurplusBlocks = this.retainedBytes > 0;
-    this.copyBytesMax = spool.spareBytes();
   }
 
   allowOverflow(options?: { readonly isSpareOnly: boolean }): void {

@@ -114,11 +114,11 @@ export class FirstContent<File extends OpenFile> {
   }
 
   /** Renames a marked file whose writer has closed it, or a rerun would take it for done. */
-  async setAside(writer: Identity, isExclusive: boolean): Promise<void> {
+  async setAside(writer: Identity, isExclusive: boolean, hasWriter: () => boolean): Promise<void> {
     await this.markIfLost();
     const [view, { node, status, isRemoved, modified }] = [this.#view, this.#file];
-    // Another program may be writing it anew.
-    if (!isMarkedUnfinished(status) || isRemoved || modified !== null) return;
+    // It may have been opened again, to be continued or written anew.
+    if (!isMarkedUnfinished(status) || isRemoved || modified !== null || hasWriter()) return;
     // The name may be a lock. An empty file cannot be opened for reading.
     const keepsName = isExclusive || status.lengthBytes === 0;
     if (publicationOf({ kind: "lost", keepsName }, "close") !== "aside") return;
