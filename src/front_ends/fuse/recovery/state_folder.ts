@@ -92,7 +92,7 @@ export class StateFolder {
     this.#write("metrics", `${port}`);
   }
 
-  /** @param mainScript of this build. Null: the standby starts no process, as another program will */
+  /** @param mainScript of this build. Null: another program will start the next process */
   setSuccessor(mainScript: string | null): void {
     const program = `${process.execPath}\n${mainScript}\n${LOG_VERSION}\n`;
     this.#write("program", mainScript === null ? "" : program);
