@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, utimesSync } from "node:fs";
+import { mkdirSync, readdirSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { UPLOAD_PREFIX, UPLOAD_TTL_MS } from "../../front_ends/s3/upload_names.ts";
@@ -31,14 +31,41 @@ function scene(ageMs: number) {
     await list(master, "/bucket");
     await uploads.settled();
   };
-  return { ...master, uploads, name, other, stored, load, path: at(`/bucket/${name}`) };
+  const expired = () => {
+    world.pass(1000);
+    return ended(
+      world,
+      until(() => stored().length === 1),
+    );
+  };
+  return { ...master, expired, uploads, name, other, stored, load, path: at(`/bucket/${name}`) };
 }
 
-test("an upload that is loaded from its store after its end is deleted there", async () => {
-  const { load, stored, other } = scene(UPLOAD_TTL_MS + 1);
+test("an upload that is loaded from its store after its end is deleted there, by a TTL", async () => {
+  const { load, expired, stored, other, events, path } = scene(UPLOAD_TTL_MS + 1);
   await load();
+  await expired();
   assert.deepEqual(stored(), [other]);
+  await until(() => events.some((event) => event.kind === "ttlExpired" && event.path === path));
 });
+
+for (const [what, child, ageMs] of [
+  ["another file", "thesis.txt", UPLOAD_TTL_MS + 1],
+  ["a directory with a part's name", "00002/00001", UPLOAD_TTL_MS + 1],
+  ["nothing yet", null, 0],
+] as const)
+  test(`a directory that is renamed like an upload, and holds ${what}, gets no TTL`, async () => {
+    const { load, put, name, path, fileSystem, uploads, stored, root: folder } = scene(ageMs);
+    const renamed = name.replace(/a$/, "b");
+    mkdirSync(join(folder, "bucket/alice"));
+    if (child !== null) for (const each of ["00001", child]) put(`bucket/alice/${each}`);
+    await load();
+    const target = at(path.replace(name, renamed));
+    await fileSystem.rename(root, at("/bucket/alice"), target, { isOverwrite: false });
+    await uploads.settled();
+    assert.equal((await fileSystem.getStatus(root, target, STATUS)).ttlMs, -1);
+    assert.ok(stored().includes(renamed));
+  });
 
 test("an upload that is loaded before its end stays until then, for another cluster's client", async () => {
   const { load, stored, name, other, fileSystem, path, world } = scene(DAY_MS);
@@ -55,7 +82,7 @@ test("an upload that is loaded before its end stays until then, for another clus
 });
 
 test("an upload whose TTL is cleared after its end is deleted, and a longer TTL is kept", async () => {
-  const { load, stored, name, other, fileSystem, path, uploads, world } = scene(DAY_MS);
+  const { load, stored, name, other, fileSystem, path, uploads, world, expired } = scene(DAY_MS);
   await load();
   await fileSystem.setAttribute(root, path, { ...NO_CHANGE, ttlMs: 100_000 * DAY_MS });
   world.pass(UPLOAD_TTL_MS);
@@ -63,5 +90,6 @@ test("an upload whose TTL is cleared after its end is deleted, and a longer TTL 
   assert.deepEqual(stored(), [name, other]);
   await fileSystem.setAttribute(root, path, { ...NO_CHANGE, ttlMs: -1 });
   await uploads.settled();
+  await expired();
   assert.deepEqual(stored(), [other]);
 });

@@ -1,7 +1,8 @@
 /**
  * Lets multipart uploads of the S3 API expire although their directory has lost its TTL: it was
  * loaded from its store after a new mount, or a restore has cleared the TTL. The directory's name
- * tells when the upload ends.
+ * tells when the upload ends. Whoever may rename a directory can give it such a name, so it must
+ * also hold nothing but parts. It is removed by its new TTL, which the audit log records.
  * @module
  */
 import { BoundedMap } from "../../base/common/bounded_map.ts";
@@ -11,13 +12,13 @@ import type { Path } from "../../base/common/path.ts";
 import { passedMs } from "../../base/world/cluster_time.ts";
 import type { World } from "../../base/world/ports.ts";
 import { yieldToEvents } from "../../base/world/waiting.ts";
-import { uploadEndMs } from "../../front_ends/s3/upload_names.ts";
+import { isPartName, uploadEndMs } from "../../front_ends/s3/upload_names.ts";
 import type { FileSystemMaster } from "../../master/model/api.ts";
 import type { Inode } from "../../master/model/inode.ts";
 import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";
 
-/** An upload that a store refuses to delete is tried again after this time. */
+/** A directory that is no upload, or that its TTL could not remove, is checked again after this. */
 const RETRY_MS = 3_600_000;
 /** The census finds further ones later. */
 const UPLOADS_MAX = 10_000;
@@ -28,7 +29,7 @@ const UNCHANGED = {
 
 type Parts = {
   readonly view: NamespaceView;
-  readonly fileSystem: Pick<FileSystemMaster, "listStatus" | "remove" | "setAttribute">;
+  readonly fileSystem: Pick<FileSystemMaster, "listStatus" | "setAttribute">;
   readonly isServing: () => boolean;
   readonly onFailure: (message: string) => void;
   readonly world: Pick<World, "clock" | "timers">;
@@ -72,7 +73,7 @@ export class OrphanedUploads {
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       if (error.status === "UNAVAILABLE") return; // the next census finds it again
-      this.#retryAtMs.set(id, world.clock.monotonicMs() + RETRY_MS);
+      this.#postpone(id);
       onFailure(error.message);
     } finally {
       this.#queued.delete(id);
@@ -86,18 +87,31 @@ export class OrphanedUploads {
     const [endMs, nowMs] = [orphanEndMs(inode), passedMs(world.clock)];
     if (inode === null || path === null || endMs === null || nowMs === null) return;
     if (view.mounts().resolve(path).mount.isReadOnly) return;
-    if (endMs <= nowMs) {
-      const all = { isRecursive: true, isAlluxioOnly: false, isUnchecked: true };
-      return fileSystem.remove(SYSTEM_CALL, path, all);
-    }
-    await this.#loadParts(path);
+    const partCount = await this.#countParts(path);
+    // An empty directory may be anybody's, and would keep the TTL after it is renamed back.
+    if (partCount === null || (partCount === 0 && nowMs < endMs)) return this.#postpone(id);
+    if (view.pathOf(id) !== path) return;
     const ttlMs = Math.max(0, endMs - (inode.createdMs || nowMs));
     await fileSystem.setAttribute(SYSTEM_CALL, path, { ...UNCHANGED, ttlMs, ttlAction: "DELETE" });
+    // A TTL that cannot remove its directory is cleared.
+    if (endMs <= nowMs) this.#postpone(id);
   }
 
-  /** A TTL deletes only the files that the namespace knows. */
-  async #loadParts(path: Path): Promise<void> {
+  #postpone(id: InodeId): void {
+    this.#retryAtMs.set(id, this.#parts.world.clock.monotonicMs() + RETRY_MS);
+  }
+
+  /**
+   * Also loads the parts, since a TTL deletes only the files that the namespace knows.
+   * @returns null when the directory holds anything else
+   */
+  async #countParts(path: Path): Promise<number | null> {
     const options = { isRecursive: false, loadMetadata: "once" } as const;
-    for await (const _ of this.#parts.fileSystem.listStatus(SYSTEM_CALL, path, options));
+    let count = 0;
+    for await (const children of this.#parts.fileSystem.listStatus(SYSTEM_CALL, path, options)) {
+      if (children.some(({ isDirectory, name }) => isDirectory || !isPartName(name))) return null;
+      count += children.length;
+    }
+    return count;
   }
 }

@@ -15,3 +15,6 @@ export function uploadEndMs(name: string): number | null {
   const id = name.slice(UPLOAD_PREFIX.length);
   return UPLOAD_ID.test(id) ? Number.parseInt(id.slice(0, 12), 16) + UPLOAD_TTL_MS : null;
 }
+
+/** Whether a part in an upload's directory may have this name. */
+export const isPartName = (name: string) => /^\d{5}$/.test(name);

@@ -55,7 +55,7 @@ import { S3Error } from "./errors.ts";
 import { type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
 import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
-import { UPLOAD_ID, UPLOAD_PREFIX, UPLOAD_TTL_MS } from "./upload_names.ts";
+import { isPartName, UPLOAD_ID, UPLOAD_PREFIX, UPLOAD_TTL_MS } from "./upload_names.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
 const KMS_ATTRIBUTE = "rockpool.s3.upload.kms";
@@ -263,7 +263,7 @@ export class Uploads {
   async *parts(upload: Upload, after = 0): AsyncGenerator<Part> {
     const startAfter = after === 0 ? "" : partName(after);
     for await (const status of this.#objects.files.listStatus(upload.path, { startAfter }))
-      if (/^\d{5}$/.test(status.name) && status.isCompleted)
+      if (isPartName(status.name) && status.isCompleted)
         yield { number: Number(status.name), object: objectOf(upload.key, status) };
   }
 
