@@ -117,6 +117,8 @@ const SUSPECTS_MAX = 100_000;
 const EXPIRE_EVERY_MS = 250;
 /** How long readers wait for a worker that has stopped in order. */
 const RESTART_MS = 60_000;
+/** Blocks by which the disks of a worker are recognised. */
+const SAMPLE_BLOCKS = 64;
 /** Fastest tier first, the order in which clients expect locations. */
 const TIER_ORDER = ["MEM", "SSD", "HDD"];
 
@@ -221,9 +223,34 @@ class BlockMasterOfReports implements SoftBlockMaster {
     this.#forgetStopped(worker.id);
     this.#holdings.set(worker.id, open.holding);
     this.#registry.registered(worker, facts);
+    this.#markPredecessors(open.holding);
     const { id: workerId, address } = worker;
     const blockCount = this.#blocks.countOf(holder);
     this.#onEvent({ kind: "workerRegistered", workerId, address, blockCount });
+  }
+
+  /**
+   * Finds the entries whose disks a worker has registered with. The placement id alone does not
+   * show that: it comes from a worker's first address, which a new worker may have got since.
+   */
+  #markPredecessors({ worker, holder }: Holding): void {
+    if (worker.placementId === undefined) return;
+    for (const other of this.#registry.list()) {
+      if (other === worker || other.placementId !== worker.placementId) continue;
+      const holding = this.#holdings.get(other.id);
+      const sample = holding === undefined ? other.lostSample : this.#sampleOf(holding);
+      // Most, since a new worker soon caches some of the same blocks.
+      const heldCount = sample.filter((blockId) => this.#blocks.has(blockId, holder)).length;
+      if (sample.length === 0 || 2 * heldCount > sample.length) other.hasSuccessor = true;
+    }
+  }
+
+  #sampleOf({ holder }: Holding): readonly BlockId[] {
+    const count = Math.min(SAMPLE_BLOCKS, this.#blocks.countOf(holder));
+    const sample: BlockId[] = [];
+    for (let part = 0; part < PART_COUNT && sample.length < count; part++)
+      sample.push(...this.#blocks.blocksOf(holder, part).slice(0, count - sample.length));
+    return sample;
   }
 
   #current(open: OpenRegistration): OpenRegistration {
@@ -268,6 +295,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       const holding = this.#holdings.get(workerId);
       invariant(holding !== undefined, "a live worker has a holding");
       const blockCount = this.#blocks.countOf(holding.holder);
+      holding.worker.lostSample = this.#sampleOf(holding);
       this.#holdings.delete(workerId);
       this.#drop(holding);
       this.#onEvent({ kind: "workerLost", workerId, address, blockCount });

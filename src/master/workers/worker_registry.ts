@@ -13,14 +13,14 @@
  * That only keeps clients away from it.
  *
  * A silent or lost worker is *replaced*, and forgotten at once, if it has not been heard since
- * another one registered with its disks, as their placement id shows. Live clones are both heard.
+ * another one registered with its disks, which the block master judges. Live clones are both heard.
  * @module
  */
 import { createHash } from "node:crypto";
 import { isIPv4 } from "node:net";
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
-import type { WorkerId } from "../../base/common/ids.ts";
+import type { BlockId, WorkerId } from "../../base/common/ids.ts";
 import type { Clock } from "../../base/world/ports.ts";
 import type { TierUsage } from "../model/api.ts";
 
@@ -51,6 +51,10 @@ export type Worker = {
   state: "known" | "live" | "lost";
   /** As last reported by the worker: it serves its blocks, and gets no new ones. */
   isDecommissioned: boolean;
+  /** Whether another worker has registered with its disks since it was last heard. */
+  hasSuccessor: boolean;
+  /** Some of the blocks that it had when it was lost. */
+  lostSample: readonly BlockId[];
   tiers: TierUsage[];
   build: WorkerBuild;
   /** Wall clock, for display. */
@@ -58,7 +62,6 @@ export type Worker = {
   lastContactMs: number;
   /** Monotonic clock. */
   heardAtMs: number;
-  registeredAtMs: number;
   suspectedAtMs: number | null;
   heartbeatIntervalMs: number;
 };
@@ -128,12 +131,13 @@ export class WorkerRegistry {
       address,
       state: "known",
       isDecommissioned: false,
+      hasSuccessor: false,
+      lostSample: [],
       tiers: [],
       build: { buildVersion: "", buildRevision: "", vcpuCount: 0 },
       registeredMs: 0,
       lastContactMs: this.#clock.wallMs(),
       heardAtMs: this.#clock.monotonicMs(),
-      registeredAtMs: 0,
       suspectedAtMs: null,
       heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS,
     });
@@ -164,7 +168,6 @@ export class WorkerRegistry {
     worker.heartbeatIntervalMs = Math.max(HEARTBEAT_INTERVAL_MS, facts.heartbeatIntervalMs ?? 0);
     worker.build = { buildVersion, buildRevision, vcpuCount };
     worker.registeredMs = this.#clock.wallMs();
-    worker.registeredAtMs = this.#clock.monotonicMs();
     this.heard(worker);
   }
 
@@ -177,6 +180,7 @@ export class WorkerRegistry {
     worker.lastContactMs = this.#clock.wallMs();
     worker.heardAtMs = this.#clock.monotonicMs();
     worker.suspectedAtMs = null;
+    worker.hasSuccessor = false;
     if (worker.heardAtMs - this.#lastHeardMs > 2 * worker.heartbeatIntervalMs)
       this.#resumedMs = worker.heardAtMs;
     this.#lastHeardMs = worker.heardAtMs;
@@ -209,15 +213,8 @@ export class WorkerRegistry {
 
   /** Removes the workers that have returned under another address. @returns them */
   removeReplaced(): readonly Worker[] {
-    const all = [...this.#workers.values()];
-    const gone = all.filter((worker) => worker.state === "lost" || this.isSilent(worker));
-    if (gone.length === 0) return [];
-    const newestMs = new Map<bigint | undefined, number>();
-    for (const { state, placementId, registeredAtMs } of all)
-      if (state === "live" && placementId !== undefined)
-        newestMs.set(placementId, Math.max(registeredAtMs, newestMs.get(placementId) ?? 0));
-    const replaced = gone.filter(
-      ({ placementId, heardAtMs }) => heardAtMs < (newestMs.get(placementId) ?? 0),
+    const replaced = [...this.#workers.values()].filter(
+      (worker) => worker.hasSuccessor && (worker.state === "lost" || this.isSilent(worker)),
     );
     for (const worker of replaced) this.left(worker);
     return replaced;
