@@ -5,6 +5,7 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -18,7 +19,7 @@ import { joinPieces } from "./under_file_system.ts";
 const MAKING = { owner: "", group: "", mode: 0o755 };
 
 /** A store with a journal and a user's file in `a/j`, opened as `real` or as `link`. */
-function scene(t: TestContext, spelling: string) {
+function scene(t: TestContext, spelling: string, ownsFolder = false) {
   const top = realpathSync(mkdtempSync(join(tmpdir(), "hidden-journal-")));
   t.after(() => rmSync(top, { recursive: true }));
   const folder = join(top, "real/a/j");
@@ -26,7 +27,12 @@ function scene(t: TestContext, spelling: string) {
   for (const name of ["id", "group/log/1", "group-data"]) writeFileSync(join(folder, name), name);
   symlinkSync(join(top, "real"), join(top, "link"));
   const stores = new UnderStores();
-  const open = hidingJournal((uri) => stores.at(uri), [`file://${folder}/id`, `${folder}//group`]);
+  const open = hidingJournal((uri) => stores.at(uri), {
+    folders: [`file://${folder}/`],
+    isOwn: (name) => name === "id" || name === "group",
+    ownsFolder,
+    isAlias: () => false,
+  });
   const root = join(top, spelling);
   return { store: open(root, null), root, j: join(root, "a/j") };
 }
@@ -54,6 +60,9 @@ for (const spelling of ["real", "link"])
       () => store.create(`${j}/id`, { ...MAKING, replaces: true }),
       () => store.createDirectory(`${j}/group/log/2`, MAKING),
       () => store.setMode(`${j}/id`, 0),
+      () => store.setMode(j, 0),
+      () => store.setMode(root, 0),
+      () => store.setOwner(`${root}/a`, "nobody", ""),
     ];
     for (const change of changes) await assert.rejects(change, /the masters' journal/);
     assert.equal(readFileSync(`${j}/group/log/1`, "utf8"), "group/log/1");
@@ -64,6 +73,34 @@ test("files beside a journal stay usable", async (t) => {
   await store.createDirectory(`${j}/backups`, MAKING);
   await store.rename(`${j}/group-data`, `${j}/backups/id`);
   assert.equal((await store.status(`${j}/backups/id`))?.lengthBytes, 10);
+  await store.setMode(`${j}/backups`, 0o700);
+  assert.equal(statSync(`${j}/backups`).mode & 0o777, 0o700);
   await store.rename(`${j}/backups`, `${root}/ab`);
   assert.equal(await store.remove(`${root}/ab`, true), true);
+});
+
+for (const [spelling, shown, hidden] of [
+  ["real/a", [], "j"],
+  ["real/a/j", ["group-data"], "id"],
+  ["link/a/j", ["group-data"], "group"],
+  ["real/a/j/group", [], "log"],
+  ["link/a/j/group/log", [], "1"],
+] as const)
+  test(`a mount of ${spelling} shows its root, and nothing of a journal that owns a/j`, async (t) => {
+    const { store, root } = scene(t, spelling, true);
+    assert.notEqual(await store.status(root), null);
+    assert.deepEqual(
+      (await store.list(root))?.map(({ name }) => name),
+      shown,
+    );
+    assert.equal(await store.remove(`${root}/${hidden}`, true), false);
+    await assert.rejects(store.createDirectory(`${root}/${hidden}`, MAKING), /masters' journal/);
+  });
+
+test("a mount of another directory in the journal's folder is left alone", async (t) => {
+  const { store, root } = scene(t, "real/a/j/data", true);
+  mkdirSync(root);
+  await store.createDirectory(`${root}/id`, MAKING);
+  await store.setMode(root, 0o700);
+  assert.equal((await store.list(root))?.length, 1);
 });

@@ -1,7 +1,8 @@
 /**
  * Hides the masters' journal where it lies inside a mounted store. Its files are not listed or
  * found, their names cannot be taken, and the directories above them cannot be removed or renamed.
- * Other files in those directories stay usable.
+ * Those keep their mode and owner in the store, since the masters could be locked out. Other files
+ * in them stay usable.
  * @module
  */
 import { decorated } from "../base/common/decorated.ts";
@@ -14,17 +15,35 @@ import {
 import type { MountedUfs } from "./ufs_uri.ts";
 import type { Objects, Paging, UfsStatus, UnderFileSystem } from "./under_file_system.ts";
 
+export type Journal = {
+  /** URIs of its folder. */
+  readonly folders: readonly string[];
+  /** Whether a name in the folder is the journal's. */
+  readonly isOwn: (name: string) => boolean;
+  /** True if a mount above the folder hides it whole. */
+  readonly ownsFolder: boolean;
+  /** Whether a mount is in the journal's store, although its URI spells that differently. */
+  readonly isAlias: (...mount: Parameters<MountedUfs>) => boolean;
+};
+
+/** Hidden names in a directory. Its path has a leading slash, and none at its end. */
+type Hidden = { readonly directory: string; readonly has: (name: string) => boolean };
+
 /** The journal's files and folders in one store. */
 class JournalPaths {
-  /** Each has a leading slash, and none at its end. */
-  readonly #paths: readonly string[];
+  readonly #hidden: readonly Hidden[];
 
-  constructor(paths: readonly string[]) {
-    this.#paths = paths;
+  constructor(hidden: readonly Hidden[]) {
+    this.#hidden = hidden;
   }
 
   hides(path: string): boolean {
-    return this.#paths.some((hidden) => isWithin(hidden, normal(path)));
+    return this.#hidden.some(({ directory, has }) => {
+      const own = normal(path);
+      if (!own.startsWith(`${directory}/`)) return false;
+      const [name = ""] = own.slice(directory.length + 1).split("/", 1);
+      return has(name);
+    });
   }
 
   shown(directory: string, children: readonly UfsStatus[]): readonly UfsStatus[] {
@@ -32,21 +51,19 @@ class JournalPaths {
     return children.filter(({ name }) => !this.hides(`${directory}/${name}`));
   }
 
-  /** Called before a path is made or changed. */
+  /** Called before a path is made. */
   requireOutside(path: string): void {
     if (this.hides(path)) throw refusal(`${path} belongs to`);
   }
 
-  /** Called before a path is moved or removed with its content. */
+  /** Called before a path is moved or removed, or gets another mode or owner. */
   requireApart(path: string): void {
     this.requireOutside(path);
     if (this.#overlaps(path)) throw refusal(`${path} holds`);
   }
 
   #overlaps(path: string): boolean {
-    if (this.#paths.length === 0) return false;
-    const own = normal(path);
-    return this.#paths.some((hidden) => isWithin(own, hidden) || isWithin(hidden, own));
+    return this.hides(path) || this.#hidden.some((one) => isWithin(normal(path), one.directory));
   }
 }
 
@@ -62,16 +79,36 @@ function refusal(subject: string): RockpoolError {
   );
 }
 
-/** Finds the journal below a mount's root. A local root may lead there by symbolic links. */
+/**
+ * The hidden names of a mount. The root itself is always shown, so that the mount keeps working.
+ * @param place where the root really is
+ */
+function hiddenBelow(
+  root: CanonicalLocation,
+  place: CanonicalLocation,
+  { folders, isOwn, ownsFolder }: Journal,
+): readonly Hidden[] {
+  return folders.map(canonicalLocation).flatMap((folder): Hidden[] => {
+    if (isLocationWithin(place, folder)) {
+      const below = folder.names.slice(place.names.length);
+      const names = [...root.names, ...below];
+      return ownsFolder && below.length > 0
+        ? [{ directory: pathOf(names.slice(0, -1)), has: (name) => name === names.at(-1) }]
+        : [{ directory: pathOf(names), has: isOwn }];
+    }
+    const isInside =
+      isLocationWithin(folder, place) && isOwn(place.names[folder.names.length] ?? "");
+    return isInside ? [{ directory: pathOf(root.names), has: () => true }] : [];
+  });
+}
+
+/** Finds the journal in a mount. A local root may lead there by symbolic links. */
 function pathFinder(
   store: UnderFileSystem,
   root: CanonicalLocation,
-  journal: readonly CanonicalLocation[],
+  journal: Journal,
 ): () => JournalPaths | Promise<JournalPaths> {
-  const below = (alias: CanonicalLocation) =>
-    journal
-      .filter((one) => isLocationWithin(alias, one) && one.names.length > alias.names.length)
-      .map(({ names }) => pathOf([...root.names, ...names.slice(alias.names.length)]));
+  const below = (place: CanonicalLocation) => hiddenBelow(root, place, journal);
   const { disks } = store.capabilities;
   let found = disks === undefined ? new JournalPaths(below(root)) : null;
   const resolve = async () => {
@@ -115,10 +152,13 @@ function hidingObjects(objects: Objects, find: Find): Objects {
 
 function hidingStore(store: UnderFileSystem, find: Find): UnderFileSystem {
   const { paging, objects } = store.capabilities;
-  const outside =
-    <A extends unknown[], R>(change: (path: string, ...rest: A) => Promise<R>) =>
+  const guarded =
+    <A extends unknown[], R>(
+      guard: "requireOutside" | "requireApart",
+      change: (path: string, ...rest: A) => Promise<R>,
+    ) =>
     async (path: string, ...rest: A): Promise<R> => {
-      (await find()).requireOutside(path);
+      (await find())[guard](path);
       return change.call(store, path, ...rest);
     };
   /** A namespace may still know the journal from before it was hidden, and may forget it. */
@@ -154,27 +194,28 @@ function hidingStore(store: UnderFileSystem, find: Find): UnderFileSystem {
       journal.requireOutside(to);
       return store.rename(from, to, options);
     },
-    createDirectory: outside(store.createDirectory),
-    create: outside(store.create),
-    setMode: outside(store.setMode),
-    setOwner: outside(store.setOwner),
+    createDirectory: guarded("requireOutside", store.createDirectory),
+    create: guarded("requireOutside", store.create),
+    setMode: guarded("requireApart", store.setMode),
+    setOwner: guarded("requireApart", store.setOwner),
     remove: removing(store.remove, false),
     findUnknown: removing(store.findUnknown, null),
     removeKnown: removing(store.removeKnown, null),
   });
 }
 
-/** @param journalUris the journal's files and folders */
-export function hidingJournal(open: MountedUfs, journalUris: readonly string[]): MountedUfs {
-  const journal = journalUris.map(canonicalLocation);
+export function hidingJournal(open: MountedUfs, journal: Journal): MountedUfs {
+  const stores = journal.folders.map((uri) => canonicalLocation(uri).store);
   const known = new WeakMap<UnderFileSystem, UnderFileSystem>();
-  const hiding = (store: UnderFileSystem, root: CanonicalLocation) =>
-    journal.some((one) => one.store === root.store)
-      ? hidingStore(store, pathFinder(store, root, journal))
-      : store;
+  const hiding = (plain: UnderFileSystem, ...mount: Parameters<MountedUfs>) => {
+    const root = canonicalLocation(mount[0]);
+    const store = stores.find((one) => one === root.store || journal.isAlias(...mount));
+    if (store === undefined) return plain;
+    return hidingStore(plain, pathFinder(plain, { ...root, store }, journal));
+  };
   return (uri, properties) => {
     const plain = open(uri, properties);
-    const store = known.get(plain) ?? hiding(plain, canonicalLocation(uri));
+    const store = known.get(plain) ?? hiding(plain, uri, properties);
     known.set(plain, store);
     return store;
   };

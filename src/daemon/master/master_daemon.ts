@@ -37,7 +37,7 @@ import {
   processUser,
   warnOfLoopback,
 } from "../daemon.ts";
-import { dropLoadedJournal, journalUris } from "../journal/journal_files.ts";
+import { dropLoadedJournal, journalFiles } from "../journal/journal_files.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { bindMetastore } from "../journal/metastore_owner.ts";
 import { journalPlace, startJournal } from "../journal/open_journal.ts";
@@ -181,7 +181,7 @@ class MasterDaemon implements Daemon {
     // If the system does not answer, the root gets a group with the user's name, so that the master
     // can start.
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
-    const hidden = await journalUris(configuration, owner);
+    const hidden = await journalFiles(configuration, owner, stores);
     const storeMeters = new StoreMeters(
       world.clock,
       hidingJournal((uri, properties) => stores.at(uri, properties), hidden),
@@ -213,7 +213,7 @@ class MasterDaemon implements Daemon {
     followLeadership(parts, this.#context);
     parts.journal.onLeadership(({ kind }) => {
       if (kind === "gained")
-        void dropLoadedJournal(parts.state.view, parts.namespace.fileSystem, hidden);
+        void dropLoadedJournal(parts.state.view, parts.namespace.fileSystem, hidden.uris);
     });
     const page = new MasterStatusPage(this.#context, parts);
     const watch = new MasterObservers(this.#context, parts);

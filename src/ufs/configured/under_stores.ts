@@ -204,6 +204,14 @@ export function hdfsOptionsOf(store: string, options: UnderStoreOptions): WebHdf
   return { nameNodes, user, uri: store, caFile, kerberos };
 }
 
+/** The hosts of a URI's name nodes, however it names them; none for other stores. */
+export function nameNodeHostsOf(uri: string, options: UnderStoreOptions): readonly string[] {
+  const { kind, store } = locate(uri);
+  if (kind !== "hdfs") return [];
+  const { nameNodes } = hdfsOptionsOf(store, options);
+  return nameNodes.map((address) => address.replace(/^https:\/\/|:\d+$/g, "").toLowerCase());
+}
+
 /** @param store s3://bucket */
 export function s3OptionsOf(store: string, options: UnderStoreOptions): S3UfsOptions {
   const { s3, uploads, headerCache } = options;
@@ -312,13 +320,18 @@ export class UnderStores {
     }));
   }
 
+  /** The options of a mount with these properties; null stands for the root. */
+  optionsOf(properties: ReadonlyMap<string, string> | null): UnderStoreOptions {
+    return properties === null ? this.#options : this.#optionsOfMount(properties);
+  }
+
   /** See {@link MountedUfs}. */
   at(rootUri: string, properties: ReadonlyMap<string, string> | null = null): UnderFileSystem {
     const location = locate(rootUri);
     const key = JSON.stringify([location.store, location.path, properties && [...properties]]);
     const known = this.#byRoot.get(key);
     if (known !== undefined) return known;
-    const options = properties === null ? this.#options : this.#optionsOfMount(properties);
+    const options = this.optionsOf(properties);
     if (location.kind !== "local") this.#sentCounts.set(rootUri, this.sentCountOf(rootUri) ?? 0);
     const store = open(location, options, {
       onRequest: () => this.#sentCounts.set(rootUri, (this.sentCountOf(rootUri) ?? 0) + 1),

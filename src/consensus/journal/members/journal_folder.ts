@@ -43,6 +43,10 @@ const FORMAT_REMEDY = "Run `bin/rockpool journal format` on this master";
 const OURS =
   /^(_format_\d+|journal\.json|peers\.json|lock|(wal|begin)-.*|begin.*|wal\..*|checkpoint-\d{16}(\.making|(-[0-9a-f]{16})?\.incoming|\.damaged(-\d+)?)?|.*\.new)$/;
 
+/** The files of a running journal. Narrower than `OURS`, which may match files of users. */
+export const JOURNAL_FILE =
+  /^(_format_\d+|(journal|peers)\.json(\.new)?|lock|wal-(begin|\d{16})(\..*)?|checkpoint-\d{16}([.-].*)?)$/;
+
 export type JournalIdentity = {
   readonly standing: "undecided" | "founder" | "joiner";
   readonly memberId: MemberId;
