@@ -51,11 +51,12 @@ export class SharedDrills {
     return name;
   }
 
-  /** The next in line is slow or cut off, since just now or for long, when the leader stops. */
+  /** The next in line is slow, cut off or read-only, since just now or for long, when the leader stops. */
   async #unfitHeir(): Promise<void> {
     const { random, store } = this.#parts;
     const next = this.#next();
-    store.links.set(next.name, random.pick([{ delayMs: SLOW_CALL_MS }, { failure: "before" }]));
+    const links = [{ delayMs: SLOW_CALL_MS }, { failure: "before" }, { failure: "full" }] as const;
+    store.links.set(next.name, random.pick(links));
     await this.#pass(random.pick([0, random.between(0, STALE_MS), 3 * STALE_MS]));
     await this.#stopLeader(PLANNED_STOP_MS);
   }

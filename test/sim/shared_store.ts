@@ -73,7 +73,7 @@ export class StoreWorld {
   fateOf({ kind }: StoreCall, host: string, isFence: boolean): StoreFate {
     const { random, traits } = this;
     const link = this.links.get(host);
-    if (link !== undefined) return link;
+    if (link !== undefined && (link.failure !== "full" || kind === "create")) return link;
     if (this.isCalm) return { delayMs: random.between(0.2, 3) };
     const latencyMs = random.skewed(0.2, traits.latencyMaxMs);
     const delayMs = this.isSlow ? latencyMs + random.skewed(0, 3000) : latencyMs;

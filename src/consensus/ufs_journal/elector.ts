@@ -9,8 +9,9 @@
 /**
  * `current`: it could serve at once. `behind`: it has yet to read or apply entries. `starting`: the
  * same in its first seconds, when that is normal. `cutOff`: its attempts to catch up fail.
+ * `readOnly`: it has caught up, but the store refused its last takeover, a short while ago.
  */
-export const READINESSES = ["current", "starting", "behind", "cutOff"] as const;
+export const READINESSES = ["current", "starting", "behind", "cutOff", "readOnly"] as const;
 export type Readiness = (typeof READINESSES)[number];
 
 export type Candidate = {

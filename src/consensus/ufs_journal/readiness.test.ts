@@ -40,3 +40,16 @@ test("a chosen master goes on while its store answers slowly, no other is curren
   leader.led();
   assert.equal(leader.reasonToYield(60_000, 0, true), null);
 });
+
+test("a refused master yields to a current one only, is reported for a minute, and tries again when chosen", () => {
+  const tracker = chosenAndCurrent();
+  const heirs = () => (["current", "readOnly"] as const).filter((one) => tracker.mayYieldTo(one));
+  tracker.fenceRefused(0);
+  assert.deepEqual(heirs(), ["current"]);
+  assert.match(tracker.reasonToYield(0, 0, true) ?? "", /refuses its writes/);
+  tracker.chosen();
+  assert.deepEqual(heirs(), ["current", "readOnly"]);
+  assert.equal(tracker.reasonToYield(1, 0, true), null);
+  tracker.reachedEnd(59_000, null);
+  assert.deepEqual([tracker.at(59_000), tracker.at(60_000)], ["readOnly", "current"]);
+});

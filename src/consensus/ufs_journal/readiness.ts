@@ -17,6 +17,8 @@ const FIRST_ANSWER_MS_MIN = 1000;
 const FIRST_ANSWER_POLLS = 5;
 /** Limit for later answers. Writes may be slow for all, and another master would begin anew. */
 const LATER_ANSWER_MS = 10_000;
+/** How long a refused fence is reported. A standby does not write, so it cannot see a repair. */
+const READ_ONLY_MS = 60_000;
 
 type Progress = { readonly answerCount: number; readonly atMs: number; readonly timeoutMs: number };
 
@@ -33,6 +35,9 @@ export class ReadinessTracker {
   /** The last progress of its takeover; null while it has not been current since it was chosen. */
   #progress: Progress | null = null;
   #hasLed = false;
+  #readOnlyUntilMs = Number.NEGATIVE_INFINITY;
+  /** Whether the store has refused its fence since it was chosen. */
+  #isRefused = false;
   #timeoutCount = 0;
 
   constructor(tailMs: number) {
@@ -67,8 +72,17 @@ export class ReadinessTracker {
     this.#isFailing = isFailing;
   }
 
+  fenceRefused(nowMs: number): void {
+    this.#isRefused = true;
+    this.#readOnlyUntilMs = nowMs + READ_ONLY_MS;
+  }
+
+  #hasCaughtUp(nowMs: number): boolean {
+    return nowMs - this.#asOfMs <= this.#currentMs;
+  }
+
   at(nowMs: number): Readiness {
-    if (nowMs - this.#asOfMs <= this.#currentMs) return "current";
+    if (this.#hasCaughtUp(nowMs)) return nowMs < this.#readOnlyUntilMs ? "readOnly" : "current";
     if (nowMs - this.#startedMs <= this.#currentMs) return "starting";
     return this.#isFailing ? "cutOff" : "behind";
   }
@@ -76,6 +90,7 @@ export class ReadinessTracker {
   chosen(): void {
     this.#progress = null;
     this.#hasLed = false;
+    this.#isRefused = false;
   }
 
   /**
@@ -84,6 +99,7 @@ export class ReadinessTracker {
    */
   led(): void {
     this.#hasLed = true;
+    this.#readOnlyUntilMs = Number.NEGATIVE_INFINITY;
     this.#timeoutCount = 0;
   }
 
@@ -93,19 +109,29 @@ export class ReadinessTracker {
   }
 
   /**
+   * A master that was refused earlier may be able to write by now. Two refused ones do not yield to
+   * each other, since the store may be full for all.
+   */
+  mayYieldTo(other: Readiness | null): boolean {
+    return other === "current" || (other === "readOnly" && !this.#isRefused);
+  }
+
+  /**
    * Why a chosen master that does not lead yet yields now; null when it goes on.
    *
    * One that was current may have lost the store just now, so it waits only so long for an answer.
    * That time doubles, or masters on a store that is slow for all would yield for ever.
    * @param answerCount calls that the store has answered so far
+   * @param hasHeir whether `mayYieldTo` holds for another candidate
    */
-  reasonToYield(nowMs: number, answerCount: number, isAnotherCurrent: boolean): string | null {
-    if (this.at(nowMs) === "current" && this.#progress?.answerCount !== answerCount) {
+  reasonToYield(nowMs: number, answerCount: number, hasHeir: boolean): string | null {
+    if (this.#hasCaughtUp(nowMs) && this.#progress?.answerCount !== answerCount) {
       const firstMs = Math.max(FIRST_ANSWER_MS_MIN, FIRST_ANSWER_POLLS * this.#pollMs);
       const timeoutMs = this.#progress === null ? firstMs : Math.max(firstMs, LATER_ANSWER_MS);
       this.#progress = { answerCount, atMs: nowMs, timeoutMs };
     }
-    if (!isAnotherCurrent || this.#hasLed) return null;
+    if (!hasHeir || this.#hasLed) return null;
+    if (this.#isRefused) return "the store refuses its writes";
     if (this.#progress === null) return "another master has caught up, and it has not";
     const timeoutMs = this.#progress.timeoutMs * 2 ** this.#timeoutCount;
     if (nowMs - this.#progress.atMs <= timeoutMs) return null;

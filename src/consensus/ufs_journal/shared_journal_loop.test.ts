@@ -596,3 +596,62 @@ test("a chosen master that is behind keeps its place while no other has caught u
   await until(() => two.journal.isServing());
   assert.deepEqual([two.count("deposed"), two.machine.words()], [0, ["a"]]);
 });
+
+test("a standby that ends an old listing is not current by that", async () => {
+  const cluster = new Cluster();
+  const one = await cluster.started();
+  await until(() => one.journal.isServing());
+  one.fate = ({ name }) => (/merged/.test(name) ? { failure: "before" } : {});
+  for (let at = 0; at < 20; at++) await one.propose(`a${at}`);
+  const two = new Master(cluster, "m2:19998", false);
+  let readCount = 0;
+  // The listed objects take 6 s to read, and then the store is lost.
+  two.fate = ({ kind, name }) => {
+    if (kind === "read" && /\/log\//.test(name) && ++readCount === 2) two.skippedMs += 6000;
+    return readCount > 21 ? { failure: "before" } : {};
+  };
+  await two.journal.start();
+  await until(() => two.machine.words().length === 20 && two.count("storeTrouble") > 0);
+  const count = readCount;
+  await until(() => readCount > count + 1);
+  assert.equal(two.elector.readiness, "cutOff");
+});
+
+const refusing = ({ kind }: StoreCall): StoreFate => (kind === "create" ? { failure: "full" } : {});
+
+test("a standby that cannot write yields at its first refusal, and is reported afterwards", async () => {
+  const cluster = new Cluster();
+  const [one, two] = await cluster.pair();
+  const three = await cluster.started();
+  await until(() => [two, three].every(({ elector }) => elector.readiness === "current"));
+  let refusalCount = 0;
+  two.fate = (call) => {
+    if (call.kind === "create") refusalCount += 1;
+    return refusing(call);
+  };
+  await one.journal.close();
+  await until(() => three.journal.isServing());
+  await three.propose("a");
+  await until(() => two.machine.words().length === 1);
+  assert.equal(refusalCount, 1);
+  const troubles = () => three.journal.status().members.map(({ trouble }) => trouble ?? "none");
+  await until(() => troubles().join() === "none,readOnly");
+});
+
+test("masters on a full store do not pass the lead back and forth, and one leads when it has space", async () => {
+  const cluster = new Cluster();
+  const [one, two] = await cluster.pair();
+  const three = await cluster.started();
+  await until(() => [two, three].every(({ elector }) => elector.readiness === "current"));
+  let refusalCount = 0;
+  for (const standby of [two, three])
+    standby.fate = (call) => {
+      if (call.kind === "create") refusalCount += 1;
+      return refusing(call);
+    };
+  await one.journal.close();
+  await until(() => refusalCount >= 5);
+  three.fate = () => ({});
+  await until(() => three.journal.isServing());
+  assert.deepEqual([two.count("deposed"), three.count("deposed")], [1, 0]);
+});

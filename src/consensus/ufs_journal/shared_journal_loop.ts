@@ -256,14 +256,10 @@ export class SharedJournalLoop {
     if (this.#isClosed) return;
     elector.publish(this.#readiness());
     if (this.#choice === null) return;
-    const isAnotherCurrent = elector
+    const hasHeir = elector
       .candidates()
-      .some(({ isSelf, readiness }) => !isSelf && readiness === "current");
-    const reason = this.#tracker.reasonToYield(
-      world.clock.monotonicMs(),
-      log.answerCount,
-      isAnotherCurrent,
-    );
+      .some(({ isSelf, readiness }) => !isSelf && this.#tracker.mayYieldTo(readiness));
+    const reason = this.#tracker.reasonToYield(world.clock.monotonicMs(), log.answerCount, hasHeir);
     if (reason !== null) this.#giveUp(reason);
   }
 
@@ -291,7 +287,7 @@ export class SharedJournalLoop {
     }
     const nowMs = world.clock.monotonicMs();
     const isThorough = this.#choice !== null || nowMs - this.#thoroughMs >= this.#thoroughWaitMs;
-    const found = await log.after(this.#end, isThorough);
+    const found = await log.after(this.#end, isThorough, nowMs);
     this.#tracker.setFailing(false);
     if (isThorough || found.kind !== "end") this.#thoroughMs = nowMs;
     switch (found.kind) {
@@ -299,7 +295,8 @@ export class SharedJournalLoop {
         // After one merged file there may be more.
         this.#thoroughWaitMs = isThorough ? 0 : THOROUGH_MS_MIN;
         for (const object of found.objects) this.#take(object);
-        if (found.isAll === true) this.#tracker.reachedEnd(nowMs, this.#unapplied.lastIndex);
+        if (found.allAsOfMs !== undefined)
+          this.#tracker.reachedEnd(found.allAsOfMs, this.#unapplied.lastIndex);
         return found.objects.length > 0;
       case "behind":
         await this.#install();
@@ -461,7 +458,11 @@ export class SharedJournalLoop {
         lostAt = this.#end.index;
         continue;
       }
-      if (outcome.kind === "refused") throw outcome.error;
+      if (outcome.kind === "refused") {
+        this.#tracker.fenceRefused(world.clock.monotonicMs());
+        this.#checkReadiness();
+        throw outcome.error;
+      }
       const isBuried = await log.isBuried(fence.end.index);
       if (!isWanted()) break;
       if (isBuried) {

@@ -49,7 +49,7 @@ import {
   placeOf,
   sealOf,
 } from "./log_object.ts";
-import { READ_AHEAD, ReadAhead } from "./read_ahead.ts";
+import { ReadAhead } from "./read_ahead.ts";
 import { NUMBER, numberName, Windows } from "./windows.ts";
 
 const REMOVED_AT_ONCE = 16;
@@ -71,8 +71,8 @@ export type Found =
   | {
       readonly kind: "objects";
       readonly objects: readonly LogObject[];
-      /** True when a listing showed no more. A busy log never has an `end`. */
-      readonly isAll?: boolean;
+      /** When a listing showed no more, which may be long ago. A busy log never has an `end`. */
+      readonly allAsOfMs?: number;
     }
   | { readonly kind: "end" }
   /** The next objects were trimmed, so the state must begin from the newest checkpoint. */
@@ -225,15 +225,18 @@ export class UfsLog {
    * Finds the objects after an end of the log.
    * @param isThorough whether to look for merged and trimmed objects, too. Needed from time to
    * time, and before making a fence
+   * @param nowMs dates a listing that this call makes
    * @throws RockpoolError DATA_LOSS when the next object is damaged or missing; UNAVAILABLE
    */
-  after(end: LogEnd, isThorough: boolean): Promise<Found> {
-    return this.#after(end, isThorough).catch((error: unknown) => this.#pastLoss(end.index, error));
+  after(end: LogEnd, isThorough: boolean, nowMs = 0): Promise<Found> {
+    return this.#after(end, isThorough, nowMs).catch((error: unknown) =>
+      this.#pastLoss(end.index, error),
+    );
   }
 
-  async #after(end: LogEnd, isThorough: boolean): Promise<Found> {
+  async #after(end: LogEnd, isThorough: boolean, nowMs: number): Promise<Found> {
     const single = await this.#read(this.logName(end.index + 1));
-    if (single !== null) return this.#ahead(end, single);
+    if (single !== null) return this.#ahead(end, single, nowMs);
     if (!isThorough) return { kind: "end" };
     return (await this.#elsewhere(end)) ?? this.#demand(end);
   }
@@ -329,11 +332,12 @@ export class UfsLog {
   }
 
   /** The object that was just read, and the following ones that a listing shows. */
-  async #ahead(end: LogEnd, single: Uint8Array): Promise<Found> {
+  async #ahead(end: LogEnd, single: Uint8Array, nowMs: number): Promise<Found> {
     const first = this.#decode(this.logName(end.index + 1), single);
     if (!follows(first, end)) return this.#forked(end, first);
     const objects = [first];
-    const wanted = await this.#readAhead.behind(end.index + 1, endOf(first).index);
+    const ahead = await this.#readAhead.behind(end.index + 1, endOf(first).index, nowMs);
+    const { names: wanted, allAsOfMs } = ahead;
     const read = await Promise.all(wanted.map((name) => this.#read(`${this.#root}/log/${name}`)));
     for (const [at, bytes] of read.entries()) {
       const name = wanted[at] ?? "";
@@ -344,8 +348,10 @@ export class UfsLog {
       objects.push(object);
     }
     const found = await this.#sure(end, objects);
-    const isAll = wanted.length < READ_AHEAD && objects.length > wanted.length;
-    return found.kind === "objects" && found.objects === objects ? { ...found, isAll } : found;
+    const isAll = allAsOfMs !== null && objects.length > wanted.length;
+    return isAll && found.kind === "objects" && found.objects === objects
+      ? { ...found, allAsOfMs }
+      : found;
   }
 
   /** Leaves out a last fence that may be buried. */

@@ -23,7 +23,7 @@ export type MemberStatus = {
   readonly isVoter: boolean;
   readonly isAvailable: boolean;
   /** Why it cannot take over a shared journal. */
-  readonly trouble?: "starting" | "behind" | "cutOff" | "lost";
+  readonly trouble?: "starting" | "behind" | "cutOff" | "readOnly" | "lost";
   /** The last entry that it is known to have; null when unknown here. */
   readonly matchIndex: number | null;
   /** Number of entries by which it lags behind the leader; null when unknown here. */

@@ -108,6 +108,11 @@ function* masterProblems({ masters, journalWarnings, journalFailure = null }: Cl
         `Master ${rpc} cannot read the journal, so it cannot take over`,
         "Its log says why; check its route and credentials to the journal's store",
       );
+    if (trouble === "readOnly")
+      yield warning(
+        `Master ${rpc} could not write the journal, so its takeover failed`,
+        "Its log says why; check its permissions and the space in the journal's store",
+      );
     if (trouble === "behind")
       yield warning(
         `Master ${rpc} is behind the journal, so it cannot take over yet`,

@@ -71,6 +71,11 @@ function requireHeir(member: QuorumMember): void {
       "It becomes a voter when it has caught up: see `fsadmin report raft`",
     );
   if (!member.isAvailable) throw refuse(`${address} is not available`, "Start that master first");
+  if (member.trouble === "readOnly")
+    throw refuse(
+      `${address} could not write the journal`,
+      "See its log, and try again in a minute",
+    );
   if (member.trouble !== undefined)
     throw refuse(
       `${address} has not caught up`,

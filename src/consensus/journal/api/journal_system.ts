@@ -55,10 +55,10 @@ export interface StateMachine<R> {
 export type Role = "leader" | "candidate" | "follower";
 
 /**
- * Why a master with a shared journal cannot take over: it has yet to catch up, it cannot read the
- * journal, or it has gone without a planned stop.
+ * Why a master with a shared journal cannot take over: it has yet to catch up, it cannot read or
+ * write the journal, or it has gone without a planned stop.
  */
-export type MemberTrouble = "starting" | "behind" | "cutOff" | "lost";
+export type MemberTrouble = "starting" | "behind" | "cutOff" | "readOnly" | "lost";
 
 export type JournalMember = {
   readonly id: MemberId;

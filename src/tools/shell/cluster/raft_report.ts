@@ -37,6 +37,7 @@ function stateOf(member: RaftMember | undefined, report: RaftReport | null): str
   if (report.isReadOnly) return "READ_ONLY(disk)";
   if (report.promisedIndex !== undefined) return `repairing to ${report.promisedIndex}`;
   if (member?.trouble === "cutOff") return "cannot read";
+  if (member?.trouble === "readOnly") return "cannot write";
   if (member?.trouble === "starting" || member?.trouble === "behind") return "catching up";
   if (report.role === "candidate" && isShared(report)) return "taking over";
   return report.isServing ? "serves" : report.role === "follower" ? "follows" : "no quorum";
