@@ -122,20 +122,15 @@ test("the Worker follows masters to the leader, unless it must not", async (cont
   await until(() => bound.connections() === 0);
 });
 
-test("the Worker sends stored headers, unless its variables say otherwise", async (context) => {
-  for (const [variables, type, caching] of [
-    [{}, "text/plain", "no-cache"],
-    [{ ROCKPOOL_MAX_AGE: "0" }, "text/plain", "public, max-age=0"],
-    [{ ROCKPOOL_STORED_HEADERS: "false" }, "text/html; charset=utf-8", "public, max-age=60"],
-  ] as const)
-    await context.test(JSON.stringify(variables), async (inner) => {
-      const { masters, ask } = platform(inner, variables);
-      const stored = { "content-type": "text/plain", "cache-control": "no-cache" };
-      masters.files.headers.set("/public/a.html", stored);
-      const { headers } = await ask("/a.html", { method: "HEAD" });
-      assert.deepEqual(
-        [headers.get("content-type"), headers.get("cache-control")],
-        [type, caching],
-      );
-    });
-});
+for (const [variables, type, caching] of [
+  [{}, "text/plain", "no-cache"],
+  [{ ROCKPOOL_MAX_AGE: "0" }, "text/plain", "public, max-age=0"],
+  [{ ROCKPOOL_STORED_HEADERS: "false" }, "text/html; charset=utf-8", "public, max-age=60"],
+] as const)
+  test(`the Worker sends stored headers, unless its variables say otherwise: ${JSON.stringify(variables)}`, async (context) => {
+    const { masters, ask } = platform(context, variables);
+    const stored = { "content-type": "text/plain", "cache-control": "no-cache" };
+    masters.files.headers.set("/public/a.html", stored);
+    const { headers } = await ask("/a.html", { method: "HEAD" });
+    assert.deepEqual([headers.get("content-type"), headers.get("cache-control")], [type, caching]);
+  });
