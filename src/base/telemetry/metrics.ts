@@ -207,6 +207,11 @@ class RegistryMetrics implements Metrics {
     });
   }
 
+  /** The gauges and counters that are served so far. */
+  get numbers(): readonly Reading[] {
+    return this.#numbers;
+  }
+
   serve(reading: Reading): void {
     if (reading.kind === "timer")
       this.#timers.push({ ...reading, rates: new Rates(this.#nowMs()) });

@@ -223,7 +223,7 @@ class MasterDaemon implements Daemon {
     rootSpace(); // so that the value is available for the first reader
     page.watchWith(watch, spaces);
     const { startedMs } = page;
-    const readings: Reading[] = [];
+    const readings = [...this.#context.telemetry.metrics.numbers];
     const serve = (reading: Reading) => {
       telemetry.metrics.serve(reading);
       readings.push(reading);
