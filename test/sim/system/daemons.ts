@@ -29,7 +29,9 @@ export const TIERS = ["MEM", "SSD"];
 export const S3_PORT = 39999;
 export const STAGING_DELAY_MS = 10_000;
 /** Prometheus's collectors would keep real timers. */
-const NO_METRICS = new Proxy({} as Metrics, { get: () => () => 0 });
+const NO_METRICS = new Proxy({} as Metrics, {
+  get: (_, name) => (name === "numbers" ? [] : () => 0),
+});
 
 export type Site = {
   readonly folder: string;
