@@ -37,6 +37,8 @@ export type Family = Named & {
 };
 
 export interface Metrics {
+  /** The gauges and counters that are served so far. */
+  readonly numbers: readonly Reading[];
   /** Adds a metric, which is read at each scrape. */
   serve(reading: Reading): void;
   serveFamily(family: Family): void;
@@ -207,7 +209,6 @@ class RegistryMetrics implements Metrics {
     });
   }
 
-  /** The gauges and counters that are served so far. */
   get numbers(): readonly Reading[] {
     return this.#numbers;
   }
