@@ -16,7 +16,7 @@ import { reasonNotToMount } from "./this_host.ts";
 
 const [THREADS, BUDGET_MIB, TRANSFERS] = [2, 64, 16];
 /** The formula of docs/guide/configure.md. */
-const BOUND_MIB = 160 + 16 * THREADS + BUDGET_MIB + 4 * TRANSFERS;
+const BOUND_MIB = 256 + 16 * THREADS + BUDGET_MIB + 8 * TRANSFERS;
 const SETTINGS = [`rockpool.data.memory=${BUDGET_MIB}MB`, `rockpool.data.threads=${THREADS}`];
 
 /** This process's memory control group, if it may make others below it. */
