@@ -93,13 +93,13 @@ const REQUIRE =
 /**
  * Daemons, and what they start. In pieces, so that a worker does not load what only a master needs;
  * with their packages inside, since finding and reading 300 small files takes longer than all else
- * at the start. The cloud libraries stay outside, and so does lmdb: it brings native code.
+ * at the start. The cloud libraries stay outside, and so do lmdb and koffi, with native code.
  */
 async function buildDaemons() {
   const { metafile } = await build({
     ...nodeTarget,
     packages: "bundle",
-    external: ["lmdb", ...CLOUD_LIBRARIES],
+    external: ["lmdb", "koffi", ...CLOUD_LIBRARIES],
     banner: { js: REQUIRE },
     splitting: true,
     sourcesContent: false, // a process holds its maps in memory: 10 MB less

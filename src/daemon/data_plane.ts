@@ -8,9 +8,11 @@ import type { Metrics } from "../base/telemetry/metrics.ts";
 import { NODE_FEATURES } from "../base/world/node_internals.ts";
 import { probeNode } from "../base/world/node_probes.ts";
 import { processLimits } from "../base/world/process_limits.ts";
+import { openSystemMemory } from "../base/world/system_memory.ts";
 import { openDataPlane, useDataPlane } from "../data_plane/current_plane.ts";
 import type { DataPlane } from "../data_plane/data_plane.ts";
 import type { ThreadOptions } from "../data_plane/data_thread.ts";
+import { SCAVENGE_PERIOD_MS, Scavenger } from "../data_plane/scavenger.ts";
 import { DATA_DAEMONS, sizeOf, threadCountWithin } from "../data_plane/sizing.ts";
 import type { DaemonContext } from "./daemon.ts";
 
@@ -20,6 +22,7 @@ const SATURATED = { share: 0.9, intervalMs: 5000 };
 type PlaneEvent =
   | { readonly kind: "checksumMismatch"; readonly peer: string }
   | { readonly kind: "nodeFallback"; readonly feature: string; readonly reason: string }
+  | { readonly kind: "memoryNotReturned"; readonly reason: string }
   | { readonly kind: "fewerDataThreads"; readonly count: number; readonly reason: string };
 
 export async function startDataPlane(kind: string, context: DaemonContext): Promise<void> {
@@ -27,6 +30,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   const log = telemetry.listen<PlaneEvent>("data", {
     checksumMismatch: "warn",
     nodeFallback: "warn",
+    memoryNotReturned: "info",
     fewerDataThreads: "warn",
   });
   for (const [feature, reason] of Object.entries(await probeNode(NODE_FEATURES)))
@@ -44,6 +48,9 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
       log({ kind: "fewerDataThreads", count: plane.threads.length, reason: messageOf(error) }),
   };
   await plane.startThreads(options, { countMax: allowed.count, isOnDemand });
+  await startScavenger(plane).catch((error) =>
+    log({ kind: "memoryNotReturned", reason: messageOf(error) }),
+  );
   if (!DATA_DAEMONS.includes(kind)) return;
   serveMetrics(plane, telemetry.metrics);
   let earlier = busySecondsOf(plane);
@@ -52,6 +59,11 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
     plane.saturatedThreads = saturatedThreads(earlier, now);
     earlier = now;
   }, SATURATED.intervalMs).unref();
+}
+
+async function startScavenger({ arena }: DataPlane): Promise<void> {
+  const scavenger = new Scavenger(arena, await openSystemMemory());
+  setInterval(() => void scavenger.step(), SCAVENGE_PERIOD_MS).unref();
 }
 
 /** By the name of each thread. */

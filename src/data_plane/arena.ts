@@ -2,18 +2,19 @@
  * Allocates reference-counted runs of memory, for all threads of a process. Its state is in the
  * shared memory itself, with one entry in each table for every unit:
  *
- *     | lock | free units | first free unit | starts … | lengths … | references … | units … |
+ *     | lock | free units | first free unit | high-water mark | starts … | lengths … | references … | units … |
  *
- * `starts` has the first unit of the run to which a unit belongs, plus one; 0 for a free unit. The
- * other tables count only at that first unit. The lowest run that fits is taken, so the same memory
- * is used again and again, and the system never has to provide the rest.
+ * `starts` has the first unit of the run to which a unit belongs, plus one. A free unit has 0, or -1
+ * while it is resident. The other tables count only at that first unit. The lowest run that fits is
+ * taken, so the same memory is used again and again, and the system never has to provide the rest.
  * @module
  */
 import { invariant } from "../base/common/invariant.ts";
 import { PAGE_BYTES } from "../base/common/limits.ts";
 
 export const UNIT_BYTES = PAGE_BYTES / 4;
-const [LOCK, FREE_UNITS, FIRST_FREE, CONTROL_WORDS] = [0, 1, 2, 3];
+const [LOCK, FREE_UNITS, FIRST_FREE, HIGH_WATER, CONTROL_WORDS] = [0, 1, 2, 3, 4];
+const [ABSENT, RESIDENT] = [0, -1];
 const POISON = 0xdb;
 
 export type ArenaLayout = {
@@ -54,8 +55,8 @@ export class Arena {
   }
 
   format(): void {
-    this.#control.set([0, this.#layout.unitCount, 0]);
-    this.#starts.fill(0);
+    this.#control.set([0, this.#layout.unitCount, 0, 0]);
+    this.#starts.fill(ABSENT);
   }
 
   get capacityBytes(): number {
@@ -78,6 +79,7 @@ export class Arena {
       this.#references[start] = 1;
       Atomics.sub(this.#control, FREE_UNITS, count);
       if (this.#control[FIRST_FREE] === start) this.#control[FIRST_FREE] = start + count;
+      this.#control[HIGH_WATER] = Math.max(start + count, this.#control[HIGH_WATER] as number);
     }
     this.#unlock();
     return start < 0 ? null : this.viewAt(this.#unitsOffset + start * UNIT_BYTES, lengthBytes);
@@ -112,13 +114,39 @@ export class Arena {
     const start = this.#runOf(bytes);
     if (Atomics.sub(this.#references, start, 1) > 1) return;
     const count = this.#lengths[start] as number; // within the table
-    if (this.#layout.poisons)
-      this.viewAt(this.#unitsOffset + start * UNIT_BYTES, count * UNIT_BYTES).fill(POISON);
+    if (this.#layout.poisons) this.#viewOfUnits(start, count).fill(POISON);
     this.#lock();
-    this.#starts.fill(0, start, start + count);
+    this.#starts.fill(RESIDENT, start, start + count);
     Atomics.add(this.#control, FREE_UNITS, count);
     this.#control[FIRST_FREE] = Math.min(start, this.#control[FIRST_FREE] as number);
     this.#unlock();
+  }
+
+  /** The unit behind the highest run that was allocated since the last call. */
+  takeHighWaterMark(): number {
+    this.#lock();
+    const mark = Atomics.exchange(this.#control, HIGH_WATER, 0);
+    this.#unlock();
+    return mark;
+  }
+
+  /** Passes free, resident memory from a unit on to `discard`, which may zero it. */
+  discardAbove(mark: number, bytesMax: number, discard: (bytes: Uint8Array) => void): void {
+    for (let start = mark, leftCount = bytesMax / UNIT_BYTES; leftCount > 0; ) {
+      start = this.#starts.indexOf(RESIDENT, start);
+      if (start < 0) return;
+      this.#lock();
+      let count = 0; // stays 0 if another thread has just taken the unit
+      while (count < leftCount && this.#starts[start + count] === RESIDENT) count++;
+      discard(this.#viewOfUnits(start, count));
+      this.#starts.fill(ABSENT, start, start + count);
+      this.#unlock();
+      leftCount -= count;
+    }
+  }
+
+  #viewOfUnits(start: number, count: number): Buffer {
+    return this.viewAt(this.#unitsOffset + start * UNIT_BYTES, count * UNIT_BYTES);
   }
 
   #runOf({ byteOffset }: Uint8Array): number {

@@ -69,6 +69,7 @@ export const JOIN: Task<[readonly Payload[], Payload], Uint32Array> = {
 
 export class DataPlane {
   readonly kernel: BlockKernel;
+  readonly arena: Arena;
   readonly pool: BufferPool;
   /** For all clients of the process. */
   readonly replayMemory: MemoryShare;
@@ -88,6 +89,7 @@ export class DataPlane {
     const arena = new Arena(isWasm ? memory.buffer : memory, layout);
     if (region === 0) arena.format();
     this.#shared = shared;
+    this.arena = arena;
     this.kernel = isWasm
       ? new WasmBlockKernel(memory as WebAssembly.Memory, region)
       : JS_BLOCK_KERNEL;
