@@ -56,6 +56,7 @@ function withFleet(bed: Bed, cacheBytes: number, work: (running: Running) => Pro
       "alluxio.user.block.size.bytes.default": MODEL_BYTES / 32,
       "alluxio.user.file.metadata.sync.interval": "1min",
       "alluxio.worker.ramdisk.size": cacheBytes,
+      "rockpool.user.file.java.relay.enabled": "true",
       "rockpool.s3.keys.path": keys,
       "rockpool.s3.port": S3_PORT,
     });

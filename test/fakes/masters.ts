@@ -179,6 +179,7 @@ function fakeConfiguration({ calls }: Pick<Fake, "calls">): ConfigurationPort {
     ],
     pathDefaults: () =>
       new Map([["/p", [{ name: "alluxio.user.file.readtype.default", value: "NO_CACHE" }]]]),
+    relaysJavaReads: () => false,
     setPathDefaults: async (who, path, properties) =>
       void calls.push(["setPathDefaults", who.user, path, properties]),
     removePathDefaults: async (who, path, names) =>

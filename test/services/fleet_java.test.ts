@@ -18,6 +18,7 @@ const WRITER: FleetHost = { address: "127.0.0.2" };
 const READERS = [3, 4, 5].map((number): FleetHost => ({ address: `127.0.0.${number}` }));
 const MODEL = randomBytes(16 * MiB);
 const BLOCK_COUNT = 4;
+const RELAYING = "rockpool.user.file.java.relay.enabled=true";
 const java = javaToolchain();
 const missing = java.kind === "missing" ? java.why : S3Server.missing();
 const skip = process.platform === "linux" ? (missing ?? false) : "needs 127.0.0.0/8";
@@ -30,7 +31,7 @@ describe("Java clients on three hosts", { skip }, () => {
   const forwarders: Server[] = [];
 
   /** A JVM cannot choose its source address, so a forwarder gives it that of its host. */
-  async function startReader({ address }: FleetHost): Promise<Reader> {
+  async function startReader({ address }: FleetHost, flag = ""): Promise<Reader> {
     assert.ok(java.kind === "ready");
     const [host, port] = fleet.masterAddress.split(":") as [string, string];
     const forwarder = createServer((client) => {
@@ -40,7 +41,7 @@ describe("Java clients on three hosts", { skip }, () => {
     forwarders.push(forwarder);
     await once(forwarder, "listening");
     const masters = `${host}:${(forwarder.address() as AddressInfo).port}`;
-    const flags = `-Dalluxio.user.hostname=${address} -XX:TieredStopAtLevel=1`;
+    const flags = `-Dalluxio.user.hostname=${address} -XX:TieredStopAtLevel=1 ${flag}`;
     return Reader.java(java.classpath, masters, ["env", `JDK_JAVA_OPTIONS=${flags}`]);
   }
 
@@ -54,8 +55,10 @@ describe("Java clients on three hosts", { skip }, () => {
     fleet = await Fleet.create({ address: "127.0.0.1" }, settings);
     await fleet.start([WRITER, ...READERS]);
     files = await FileSystem.connect({ masters: [fleet.masterAddress], hostName: WRITER.address });
-    await files.writeFile("/model/0", MODEL, { writeType: "CACHE_THROUGH" });
-    readers = await Promise.all(READERS.map(startReader));
+    for (const path of ["/model/0", "/dataset/0"])
+      await files.writeFile(path, MODEL, { writeType: "CACHE_THROUGH" });
+    await fleet.run(WRITER, "fsadmin", "pathConf", "add", "--property", RELAYING, "/model");
+    readers = await Promise.all(READERS.map((host) => startReader(host)));
   });
 
   after(async () => {
@@ -66,9 +69,9 @@ describe("Java clients on three hosts", { skip }, () => {
     await server?.stop();
   });
 
-  function runAll(work: string, expected: number) {
-    const workload = { work, expected, count: 1, bytes: MODEL.length, fresh: () => "/model" };
-    return Promise.all(readers.map((reader) => reader.run(workload, "/model")));
+  function runAll(work: string, expected: number, folder = "/model", chosen = readers) {
+    const workload = { work, expected, count: 1, bytes: MODEL.length, fresh: () => folder };
+    return Promise.all(chosen.map((reader) => reader.run(workload, folder)));
   }
 
   /** A metric of these hosts together, as a multiple of the model's length. */
@@ -84,10 +87,18 @@ describe("Java clients on three hosts", { skip }, () => {
   test("NO_CACHE reads come from the holder, and leave no replica", async () => {
     await runAll("uncached", crc32(MODEL));
     assert.equal(await copies("BytesReadPerUfs"), 0);
-    assert.equal(await copies("CapacityUsed"), 1);
+    assert.equal(await copies("CapacityUsed", READERS), 0);
   });
 
-  test("a model leaves its holder once", async () => {
+  test("by default, a client without passive caching leaves no replica", async (t) => {
+    const flag = "-Dalluxio.user.file.passive.cache.enabled=false";
+    const reader = await startReader(READERS[0] as FleetHost, flag);
+    t.after(() => reader.stop());
+    await runAll("same", crc32(MODEL), "/dataset", [reader]);
+    assert.equal(await copies("CapacityUsed", READERS), 0);
+  });
+
+  test("with the relay, a model leaves its holder once", async () => {
     const before = await copies("BytesReadRemote", [WRITER]);
     await runAll("same", crc32(MODEL));
     const sent = (await copies("BytesReadRemote", [WRITER])) - before;

@@ -50,6 +50,10 @@ export const UserKeys = {
     scope: "CLIENT",
     doc: "A name that the under store was found to lack counts as missing for the sync interval",
   }),
+  relaysJavaReads: keySpec("rockpool.user.file.java.relay.enabled", BOOLEAN, "false", {
+    scope: "MASTER",
+    doc: "Java clients read cached files through their local worker, even with passive caching off; can be set for a path",
+  }),
   conflictPolicy: keySpec(
     "rockpool.user.file.conflict.policy",
     oneOf(["AUTO", "RENAME", "RETRY"]),

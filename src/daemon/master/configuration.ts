@@ -20,11 +20,15 @@ import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";
 import { Proposer } from "../../master/leader/proposer.ts";
 import type { Principal } from "../../master/model/api.ts";
+import { propertyAt } from "../../master/model/path_properties.ts";
 import { ConfigReports } from "../../master/services/config_reports.ts";
 import type { ConfigurationPort, PathProperty } from "../../master/services/configuration_port.ts";
 import { StandbyReporter } from "../../master/services/standby_reporter.ts";
 import { type DaemonContext, machineName, processCredentials } from "../daemon.ts";
 import { masterInquiry } from "../zookeeper_masters.ts";
+
+/** Properties of a path that the masters read themselves. */
+const READ_BY_MASTERS = [UserKeys.negativeCache, UserKeys.conflictPolicy, UserKeys.relaysJavaReads];
 
 /**
  * @throws RockpoolError INVALID_ARGUMENT when clients ignore the property, or the value is invalid
@@ -39,7 +43,7 @@ function checkPathProperty({ name, value }: PathProperty): void {
   }
   const key = keyOf(name)?.key ?? name;
   const isOfClients = isHandedToClients(key) && key.startsWith("alluxio.user.");
-  if (!isOfClients && key !== UserKeys.negativeCache.key && key !== UserKeys.conflictPolicy.key)
+  if (!isOfClients && !READ_BY_MASTERS.some((own) => own.key === key))
     throw refuse(
       `${name} cannot be set for a path: only properties that begin with alluxio.user. can`,
       "Set it in the site file",
@@ -110,6 +114,12 @@ export class MasterConfiguration implements ConfigurationPort {
 
   pathDefaults(): ReadonlyMap<string, readonly PathProperty[]> {
     return this.#state.view.pathConfigurations();
+  }
+
+  relaysJavaReads(path: Path): boolean {
+    const { key, type } = UserKeys.relaysJavaReads;
+    const own = type.parse(propertyAt(this.pathDefaults(), path, key) ?? "");
+    return own ?? this.#live.get(UserKeys.relaysJavaReads);
   }
 
   async setPathDefaults(

@@ -21,6 +21,8 @@ export interface ConfigurationPort {
   entries(): readonly ConfigProperty[];
   /** Properties that clients use as defaults below a path. */
   pathDefaults(): ReadonlyMap<string, readonly PathProperty[]>;
+  /** Whether Alluxio's client is led through its local worker for this file (local_relay.ts). */
+  relaysJavaReads(path: Path): boolean;
   /**
    * @throws RockpoolError INVALID_ARGUMENT when a property cannot be set for a path, or its value
    * is invalid

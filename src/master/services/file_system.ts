@@ -116,7 +116,8 @@ function reads(ports: MasterServicePorts) {
             ...(options?.watch === undefined ? {} : { watch: options.watch }),
           },
         );
-        if (!isOpenByAlluxio(options)) return encodeInfos([info]);
+        if (!isOpenByAlluxio(options) || !ports.configuration.relaysJavaReads(info.path))
+          return encodeInfos([info]);
         const localRelays = () => ports.blocks.relaysAt(hostOfPeer(context.peer));
         return encodeInfos([withoutRemoteLocations(info, localRelays)]);
       },

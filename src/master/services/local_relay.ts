@@ -4,6 +4,9 @@
  * That client reads a block from one of its locations, so all readers of a file would queue at the
  * same holder. Without locations it asks its local worker, which joins the block's distribution
  * tree. After a failure, it asks for the block's locations again, and then gets them all.
+ *
+ * This needs a setting: such a client sends the same requests whether its passive caching is on or
+ * off, so the local worker keeps a replica that the client may have declined.
  * @module
  */
 import type { WorkerId } from "../../base/common/ids.ts";

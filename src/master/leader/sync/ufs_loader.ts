@@ -7,7 +7,7 @@
 
 import type { InodeId } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
-import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
+import { isWithin, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
 import { parseDurationMs } from "../../../base/common/units.ts";
 import { UserKeys } from "../../../base/conf/user_keys.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
@@ -17,6 +17,7 @@ import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
+import { propertyAt } from "../../model/path_properties.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
@@ -463,14 +464,8 @@ export class UfsLoader {
     return (own === null ? null : type.parse(own)) ?? this.#parts.cachesAbsence();
   }
 
-  /** The value that `fsadmin pathConf` has set at or above a path. */
   #propertyAt(path: Path, key: string): string | null {
-    const configured = this.#parts.state.view.pathConfigurations();
-    if (configured.size === 0) return null;
-    for (let at = path; ; at = parentOf(at)) {
-      const own = configured.get(at)?.find(({ name }) => name === key);
-      if (own !== undefined || at === ROOT_PATH) return own?.value ?? null;
-    }
+    return propertyAt(this.#parts.state.view.pathConfigurations(), path, key);
   }
 
   /**
