@@ -3,7 +3,8 @@
  * @module
  */
 
-import { READ_PAGES } from "./daemon/local_blocks.ts";
+import { loadLibc } from "./base/world/libc.ts";
+import { READ_CACHED_PAGES, READ_PAGES } from "./daemon/local_blocks.ts";
 import { JOIN, PAGE_CRCS } from "./data_plane/data_plane.ts";
 import { HTTP_CONNECTIONS } from "./data_plane/http_threads.ts";
 import { DIALS } from "./data_plane/thread_dials.ts";
@@ -17,8 +18,9 @@ import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
 import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
 
+await loadLibc().catch(() => null); // the main thread reports that
 serveMainThread(
-  [PING, PAGE_CRCS, JOIN, READ_PAGES, WRITE_ANSWER, SHA_256],
+  [PING, PAGE_CRCS, JOIN, READ_PAGES, READ_CACHED_PAGES, WRITE_ANSWER, SHA_256],
   [
     DIALS,
     CLIENT_CONNECTION,

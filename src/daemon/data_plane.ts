@@ -5,10 +5,10 @@
 import { EXIT, messageOf } from "../base/common/errors.ts";
 import { CommonKeys } from "../base/conf/common_keys.ts";
 import type { Metrics } from "../base/telemetry/metrics.ts";
+import { loadLibc } from "../base/world/libc.ts";
 import { NODE_FEATURES } from "../base/world/node_internals.ts";
 import { probeNode } from "../base/world/node_probes.ts";
 import { processLimits } from "../base/world/process_limits.ts";
-import { openSystemMemory } from "../base/world/system_memory.ts";
 import { openDataPlane, useDataPlane } from "../data_plane/current_plane.ts";
 import type { DataPlane } from "../data_plane/data_plane.ts";
 import type { ThreadOptions } from "../data_plane/data_thread.ts";
@@ -22,7 +22,7 @@ const SATURATED = { share: 0.9, intervalMs: 5000 };
 type PlaneEvent =
   | { readonly kind: "checksumMismatch"; readonly peer: string }
   | { readonly kind: "nodeFallback"; readonly feature: string; readonly reason: string }
-  | { readonly kind: "memoryNotReturned"; readonly reason: string }
+  | { readonly kind: "noNativeCalls"; readonly reason: string }
   | { readonly kind: "fewerDataThreads"; readonly count: number; readonly reason: string };
 
 export async function startDataPlane(kind: string, context: DaemonContext): Promise<void> {
@@ -30,7 +30,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   const log = telemetry.listen<PlaneEvent>("data", {
     checksumMismatch: "warn",
     nodeFallback: "warn",
-    memoryNotReturned: "info",
+    noNativeCalls: "info",
     fewerDataThreads: "warn",
   });
   for (const [feature, reason] of Object.entries(await probeNode(NODE_FEATURES)))
@@ -49,7 +49,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   };
   await plane.startThreads(options, { countMax: allowed.count, isOnDemand });
   await startScavenger(plane).catch((error) =>
-    log({ kind: "memoryNotReturned", reason: messageOf(error) }),
+    log({ kind: "noNativeCalls", reason: messageOf(error) }),
   );
   if (!DATA_DAEMONS.includes(kind)) return;
   serveMetrics(plane, telemetry.metrics);
@@ -62,7 +62,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
 }
 
 async function startScavenger({ arena }: DataPlane): Promise<void> {
-  const scavenger = new Scavenger(arena, await openSystemMemory());
+  const scavenger = new Scavenger(arena, await loadLibc());
   setInterval(() => void scavenger.step(), SCAVENGE_PERIOD_MS).unref();
 }
 

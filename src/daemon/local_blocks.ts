@@ -10,6 +10,7 @@ import { messageOf, RockpoolError } from "../base/common/errors.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
 import { pageCountOf } from "../base/kernels/block_kernel.ts";
 import { copyOf } from "../base/kernels/copy_bytes.ts";
+import { libc } from "../base/world/libc.ts";
 import type { LocalBlockPort, LocalRange } from "../client/ports.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import type { Payload } from "../data_plane/payload.ts";
@@ -23,7 +24,12 @@ import {
 /** Pieces of one block that data threads read at a time. */
 const DEPTH_MAX = 8;
 
-type OpenBlock = { readonly file: FileHandle; readonly checksums: PageChecksums };
+type OpenBlock = {
+  readonly file: FileHandle;
+  readonly checksums: PageChecksums;
+  /** Where its pages are expected. After a miss of the page cache, that is the device. */
+  source: "tmpfs" | "pageCache" | "device";
+};
 
 /** Reads pages of tmpfs, and computes their checksums while the CPU has them cached. */
 export const READ_PAGES: Task<[into: Payload, descriptor: number, start: number], Uint32Array> = {
@@ -39,6 +45,13 @@ export const READ_PAGES: Task<[into: Payload, descriptor: number, start: number]
   },
 };
 
+/** The same for pages of a disk. Its result is null unless all are in the page cache. */
+export const READ_CACHED_PAGES: Task<[Payload, number, number], Uint32Array | null> = {
+  name: "readCachedPages",
+  run: (kernel, { bytes }, descriptor, start) =>
+    libc?.readCached(descriptor, bytes, start) ? kernel.pageCrcs(bytes) : null,
+};
+
 export class LocalBlocks implements LocalBlockPort {
   /** The pieces that all readers have asked for. */
   #pieceCount = 0;
@@ -50,17 +63,18 @@ export class LocalBlocks implements LocalBlockPort {
     const endBytes = startBytes + lengthBytes;
     if (checksums.blockId !== blockId || checksums.lengthBytes < endBytes)
       throw new RockpoolError("DATA_LOSS", `The checksums beside ${path} are of another block`);
-    const block = { file: await open(path, "r"), checksums };
+    const source = isInMemory ? "tmpfs" : libc === null ? "device" : "pageCache";
+    const block: OpenBlock = { file: await open(path, "r"), checksums, source };
     const earlierCount = this.#pieceCount;
     const reads: Promise<Payload>[] = [];
     try {
       for (let at = startBytes, ownCount = 1; at < endBytes || reads.length > 0; ownCount++) {
-        const depth = depthOf(ownCount / (++this.#pieceCount - earlierCount), isInMemory);
+        const depth = depthOf(ownCount / (++this.#pieceCount - earlierCount), block);
         while (at < endBytes && reads.length < depth) {
           // A long chunk would leave the CPU's cache before it is verified and passed on.
           const pieceBytes = Math.min(dataPlane().pool.chunkBytes, CHUNK_BYTES);
           const end = Math.min(endBytes, at - (at % PAGE_BYTES) + pieceBytes);
-          const read = readPiece(block, at, end, isInMemory);
+          const read = readPiece(block, at, end);
           read.catch(() => undefined); // thrown where it is awaited
           reads.push(read);
           at = end;
@@ -80,20 +94,20 @@ export class LocalBlocks implements LocalBlockPort {
  * further pieces would only wait, and leave the CPU's cache meanwhile.
  * @param share of this reader in all pieces since its start
  */
-function depthOf(share: number, isInMemory: boolean): number {
+function depthOf(share: number, { source }: OpenBlock): number {
   const { pool, threads } = dataPlane();
   if (!pool.hasSpare(CHUNK_BYTES)) return 1;
-  if (threads.length === 0) return isInMemory ? 1 : 2;
+  if (threads.length === 0) return source === "device" ? 2 : 1;
   return 1 + Math.min(Math.max(1, Math.floor(share * threads.length)), DEPTH_MAX);
 }
 
-async function readPiece(block: OpenBlock, at: number, end: number, isInMemory: boolean) {
+async function readPiece(block: OpenBlock, at: number, end: number) {
   const { checksums } = block;
   const firstPage = Math.floor(at / PAGE_BYTES);
   const start = firstPage * PAGE_BYTES;
   const pagesEnd = Math.min(pageCountOf(end) * PAGE_BYTES, checksums.lengthBytes);
   using pages = dataPlane().pool.allocate(pagesEnd - start);
-  const crcs = await readPages(block, pages, start, isInMemory);
+  const crcs = await readPages(block, pages, start);
   if (crcs.length < pageCountOf(pages.length) || firstDamagedPage(checksums, firstPage, crcs) >= 0)
     throw new RockpoolError("DATA_LOSS", `Block ${checksums.blockId} is damaged on this host`);
   return pages.slice(at - start, end - start);
@@ -102,9 +116,15 @@ async function readPiece(block: OpenBlock, at: number, end: number, isInMemory: 
 /**
  * A read that may wait for a device goes to Node's own threads. @returns the CRCs of what it got
  */
-async function readPages({ file }: OpenBlock, into: Payload, start: number, isInMemory: boolean) {
+async function readPages(block: OpenBlock, into: Payload, start: number) {
+  const { file, source } = block;
   const plane = dataPlane();
-  if (isInMemory) return plane.run(into, READ_PAGES, into, file.fd, start);
+  if (source !== "device") {
+    const task = source === "tmpfs" ? READ_PAGES : READ_CACHED_PAGES;
+    const crcs = await plane.run(into, task, into, file.fd, start);
+    if (crcs !== null) return crcs;
+    block.source = "device";
+  }
   const { bytesRead } = await file.read(into.bytes, 0, into.length, start);
   using read = into.slice(0, bytesRead);
   return await plane.crcsOf(read);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { openSystemMemory } from "../base/world/system_memory.ts";
+import { loadLibc } from "../base/world/libc.ts";
 import { DataPlane } from "./data_plane.ts";
 import type { Payload } from "./payload.ts";
 import { KEPT_PERIODS, Scavenger } from "./scavenger.ts";
@@ -11,7 +11,7 @@ const skip = process.platform !== "linux";
 
 async function scavengedPool(flavour: "js" | "wasm") {
   const { arena, pool } = DataPlane.open({ flavour, budgetBytes: 8 * MiB });
-  const scavenger = new Scavenger(arena, await openSystemMemory());
+  const scavenger = new Scavenger(arena, await loadLibc());
   const pass = async (periodCount: number) => {
     for (let period = 0; period < periodCount; period++) await scavenger.step();
   };

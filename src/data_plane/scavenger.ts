@@ -6,7 +6,7 @@
  * memory above the marks of the last periods is returned.
  * @module
  */
-import type { SystemMemory } from "../base/world/system_memory.ts";
+import type { Libc } from "../base/world/libc.ts";
 import type { Arena } from "./arena.ts";
 
 export const SCAVENGE_PERIOD_MS = 1000;
@@ -17,20 +17,20 @@ const DISCARDED_BYTES_MAX = 64 * 1024 * 1024;
 
 export class Scavenger {
   readonly #arena: Arena;
-  readonly #system: SystemMemory;
+  readonly #libc: Libc;
   readonly #marks: number[] = Array(KEPT_PERIODS).fill(0);
   #periodCount = 0;
 
-  constructor(arena: Arena, system: SystemMemory) {
+  constructor(arena: Arena, libc: Libc) {
     this.#arena = arena;
-    this.#system = system;
+    this.#libc = libc;
   }
 
   /** Call it at the end of each period. */
   async step(): Promise<void> {
     const slot = this.#periodCount++ % KEPT_PERIODS;
     this.#marks[slot] = this.#arena.takeHighWaterMark();
-    this.#arena.discardAbove(Math.max(...this.#marks), DISCARDED_BYTES_MAX, this.#system.discard);
-    if (slot === KEPT_PERIODS - 1) await this.#system.trimHeaps();
+    this.#arena.discardAbove(Math.max(...this.#marks), DISCARDED_BYTES_MAX, this.#libc.discard);
+    if (slot === KEPT_PERIODS - 1) await this.#libc.trimHeaps();
   }
 }

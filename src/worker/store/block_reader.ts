@@ -19,7 +19,7 @@ import type { PageChecksums } from "./page_checksums.ts";
 import { firstDamagedPage } from "./page_checksums.ts";
 
 export type OpenBlock = {
-  readonly file: Pick<DiskFile, "read" | "readNow" | "close"> & {
+  readonly file: Pick<DiskFile, "read" | "readNow" | "readCached" | "close"> & {
     /** For a file in an under store: gets the bytes of the next `read` at this position. */
     fetch?(positionBytes: number): Promise<unknown>;
   };
@@ -125,6 +125,7 @@ export class BlockReader {
     try {
       if (isInMemory && !isWorthPassing && file.readNow !== undefined)
         return file.readNow(into, offsetBytes + start);
+      if (!isWorthPassing && file.readCached?.(into, offsetBytes + start)) return into.length;
       return await file.read(into, offsetBytes + start);
     } catch (error) {
       if (!isRockpoolError(error, "DATA_LOSS")) throw error;

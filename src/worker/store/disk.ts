@@ -12,16 +12,16 @@ import * as fsp from "node:fs/promises";
 import { dirname } from "node:path";
 import { codeOf, ignoring, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
+import { libc } from "../../base/world/libc.ts";
 import { GroupSync } from "../../base/world/shared_calls.ts";
 
 export interface DiskFile {
   /** Reads until `into` is full or the file ends. @returns bytes read */
   read(into: Uint8Array, positionBytes: number): Promise<number>;
-  /**
-   * The same at once: for a few pages that the system has in memory. Left out: every read takes the
-   * usual way.
-   */
+  /** The same at once, for a file system in memory. Left out: every read takes the usual way. */
   readNow?(into: Uint8Array, positionBytes: number): number;
+  /** Fills `into` at once, if the page cache has all of it. It never waits for the device. */
+  readCached?(into: Uint8Array, positionBytes: number): boolean;
   /** Writes all bytes. The caller must not change them until the promise settles. */
   write(bytes: Uint8Array, positionBytes: number): Promise<void>;
   truncate(lengthBytes: number): Promise<void>;
@@ -201,6 +201,11 @@ class NodeDiskFile implements DiskFile {
     } catch (error) {
       throw diskError(error, "read", this.#path);
     }
+  }
+
+  readCached(into: Uint8Array, positionBytes: number): boolean {
+    invariant(!this.#isClosed, "a block file is not used after it was closed");
+    return libc?.readCached(this.#fd, into, positionBytes) ?? false;
   }
 
   write(bytes: Uint8Array, positionBytes: number): Promise<void> {

@@ -79,6 +79,7 @@ export function watchedDisk(
     return {
       read: (into, positionBytes) => read(file.read(into, positionBytes)),
       ...(file.readNow === undefined ? {} : { readNow: readerNow(file) }),
+      readCached: (into, positionBytes) => file.readCached?.(into, positionBytes) ?? false,
       write: (bytes, positionBytes) => change(() => file.write(bytes, positionBytes)),
       truncate: (lengthBytes) => change(() => file.truncate(lengthBytes)),
       sync: () => change(() => file.sync()),

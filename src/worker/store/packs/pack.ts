@@ -241,5 +241,11 @@ export class Pack {
 
 function sharing(file: DiskFile, close: () => Promise<void>): OpenBlock["file"] {
   const read = file.read.bind(file);
-  return file.readNow ? { read, close, readNow: file.readNow.bind(file) } : { read, close };
+  const { readNow, readCached } = file;
+  return {
+    read,
+    close,
+    ...(readNow && { readNow: readNow.bind(file) }),
+    ...(readCached && { readCached: readCached.bind(file) }),
+  };
 }
