@@ -545,9 +545,9 @@ export class FileSystem {
     return new BucketHeaders(this.#context);
   }
 
-  /** Hints that small files will be read soon. Workers fetch them if they have capacity. */
-  prefetch(files: readonly FileStatus[]): void {
-    if (files.length > 0) this.#context.inBackground(prefetch(this.#context, files));
+  /** Hints that small files will be read soon. Busy workers skip them, unless `isLikely`. */
+  prefetch(files: readonly FileStatus[], { isLikely = false } = {}): void {
+    if (files.length > 0) this.#context.inBackground(prefetch(this.#context, { files, isLikely }));
   }
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */

@@ -16,6 +16,7 @@ import { LISTING, pagesOf } from "../../base/common/recalled_paths.ts";
 import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../base/common/renewal_policy.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
+import { type Hint, NO_HINT } from "../read/prefetch.ts";
 import { DirectoryLease } from "./directory_lease.ts";
 import type { Announcement } from "./guard.ts";
 import type { LeasedPage } from "./leased_page.ts";
@@ -198,9 +199,9 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   }
 
   /** Notes that a child is read. @returns the others whose prefetch that has earned */
-  noteRead(user: User, path: Path, name: string): FileStatus[] {
+  noteRead(user: User, path: Path, name: string): Hint {
     const page = this.#directoryAt(user, path)?.lease?.pageOf(name);
-    return page?.plan.noteRead(page.positionOf(name)) ?? [];
+    return page?.plan.noteRead(page.positionOf(name)) ?? NO_HINT;
   }
 
   #directoryAt(user: User, path: Path): Directory | null {

@@ -49,8 +49,10 @@ export class LeasedFiles {
     if (status.lengthBytes > SMALL_FILE_BYTES) return null;
     const { files } = reader;
     const readType = await files.readTypeAt(path);
-    if (readsBytes && readType !== "NO_CACHE")
-      files.prefetch(this.#cache.noteRead(reader, directory, name));
+    if (readsBytes && readType !== "NO_CACHE") {
+      const hint = this.#cache.noteRead(reader, directory, name);
+      files.prefetch(hint.files, hint);
+    }
     return files.openKnown(status, readType);
   }
 }

@@ -8,8 +8,9 @@ import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES as MiB, PAGE_BYTES } from "../../base/common/limits.ts";
 import { byOwnership } from "../../base/common/placement.ts";
+import { deferred } from "../../base/world/waiting.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
-import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
+import { BlockPrefetch, Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { readBlockCall } from "../../network/rpc/read_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
@@ -90,10 +91,10 @@ function clientOf(fixture: Fixture) {
   };
 }
 
+type Parts = ReturnType<typeof clientOf> & { store: CountingStore; fixture: Fixture };
+
 function withStore(
-  work: (
-    parts: ReturnType<typeof clientOf> & { store: CountingStore; fixture: Fixture },
-  ) => Promise<void>,
+  work: (parts: Parts) => Promise<void>,
   settings: Parameters<typeof withWorker>[1] = {},
 ) {
   const store = new CountingStore("/");
@@ -325,4 +326,35 @@ test("any part of a small file brings all of it by one request, and it can be re
     const { value } = await local.responses.next();
     assert.ok(FILE.subarray(0, blockSize).equals(readFileSync(value?.path ?? "")));
     local.end();
+  }));
+
+/** Hints at 100 small files while the store holds all answers back, and then reads another. */
+async function hintWhileBusy({ read, store, fixture, requestOf }: Parts, isLikely: boolean) {
+  const ufs = { ...requestOf({}).openUfsBlockOptions, blockSize: PAGE_BYTES };
+  const blocks = Array.from({ length: 100 }, (_, at) => ({
+    blockId: blockIdOf(BigInt(at + 2), 0),
+    ufs,
+  }));
+  const { promise, resolve } = deferred();
+  store.gate = (start) => start === 0 && promise;
+  await fixture.channel.unary(BlockPrefetch.methods.Prefetch, { blocks, isLikely });
+  await read({ offset: MiB, length: 8, noCache: true });
+  resolve();
+  return async (cachedCount: number) => {
+    await until(() => (usedBytes(fixture) ?? 0) >= cachedCount * PAGE_BYTES);
+    await fixture.worker.stop();
+    return store.ranges.length - 1;
+  };
+}
+
+test("a busy worker skips guesses", () =>
+  withStore(async (parts) => {
+    const fetchedCount = await hintWhileBusy(parts, false);
+    assert.equal(await fetchedCount(24), 24);
+  }));
+
+test("a busy worker queues likely blocks, which delay no reader", () =>
+  withStore(async (parts) => {
+    const fetchedCount = await hintWhileBusy(parts, true);
+    assert.equal(await fetchedCount(100), 100);
   }));

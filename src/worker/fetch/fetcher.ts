@@ -18,6 +18,7 @@ import type { Pages } from "../store/partial_blocks.ts";
 import type { BlockReads, ColdBlock } from "./cold_block.ts";
 import type { Fetched } from "./extents.ts";
 import { type Extent, Extents, type LoadPurpose, type Purpose } from "./extents.ts";
+import { Hints } from "./hints.ts";
 import type { Span } from "./ordered_read.ts";
 import type { FetchLimits } from "./range_scheduler.ts";
 import { powerOfTwoUpTo, ReadAhead, type Run, windowAfter } from "./read_ahead.ts";
@@ -39,8 +40,6 @@ const RANGES_PER_LOAD = 8;
 const CACHE_SHARE = 0.1;
 /** The end of a read waits this long for the leader to learn of a block that it has completed. */
 const COMMIT_WAIT_MS = 500;
-/** Hints that follow each other within this time are those of one job. */
-const JOB_PAUSE_MS = 60_000;
 
 export type FetcherDeps = Pick<World, "clock" | "timers"> & {
   readonly limits: FetchLimits;
@@ -79,11 +78,13 @@ export class Fetcher {
   readonly #readAhead = new ReadAhead();
   readonly #rangeBytesMax: number;
   readonly #peerRangeBytesMax: number;
-  readonly #hints = { firstMs: -Infinity, lastMs: -Infinity };
+  readonly #hints: Hints;
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps;
     this.#extents = new Extents({ ...deps, cache: (...fetched) => this.#cache(...fetched) });
+    const start = (block: ColdBlock) => this.#startWhole(block);
+    this.#hints = new Hints({ ...deps, extents: this.#extents, start });
     this.#peerRangeBytesMax = Math.min(PEER_RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
     this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, this.#peerRangeBytesMax);
   }
@@ -192,19 +193,14 @@ export class Fetcher {
     await Promise.all(arrived.map(({ settled }) => settled));
   }
 
-  /**
-   * Begins to fetch a small block on probation, if the budget for read-ahead allows it. It
-   * displaces no block that was fetched or read since its job began.
-   */
-  prefetch(block: ColdBlock): void {
-    const { lengthBytes, isCached } = block;
-    if (!isCached || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs - this.#hints.lastMs > JOB_PAUSE_MS) this.#hints.firstMs = nowMs;
-    this.#hints.lastMs = nowMs;
-    if (this.#deps.store.wouldDisplace(lengthBytes, this.#hints.firstMs)) return;
-    if (!this.#isBegun(block) && this.#extents.admits(block, lengthBytes, "readAhead"))
-      this.#extents.start(block, this.#gapAt(block, 0, lengthBytes), "readAhead");
+  /** Fetches a small block that a client expects to read; see `Hints`. */
+  prefetch(block: ColdBlock, isLikely: boolean): void {
+    this.#hints.add(block, isLikely);
+  }
+
+  #startWhole(block: ColdBlock): Extent | null {
+    if (this.#isBegun(block)) return null;
+    return this.#extents.start(block, this.#gapAt(block, 0, block.lengthBytes), "readAhead");
   }
 
   /** Fetches the missing pages of a block. @throws RockpoolError of the store or the cache */

@@ -32,13 +32,14 @@ export type PrefetchDeps = Pick<ReadDeps, "access" | "fetcher" | "router"> & {
 };
 
 export function prefetchTable(deps: PrefetchDeps): ServiceTable {
-  const prefetch = unary(BlockPrefetch.methods.Prefetch, async ({ blocks, isLoad }, context) => {
+  const prefetch = unary(BlockPrefetch.methods.Prefetch, async (request, context) => {
+    const { blocks, isLoad, isLikely = false } = request;
     if (isLoad === true) return { loadedIds: await load(blocks, context, deps) };
     for (const named of deps.takesHints ? blocks : []) {
       const block = await allowed(named, context, deps);
       const routed = block && (await deps.router.route(block, HINT));
       // By now another worker may own it.
-      if (routed !== null && routed.relay === undefined) deps.fetcher.prefetch(routed);
+      if (routed !== null && routed.relay === undefined) deps.fetcher.prefetch(routed, isLikely);
     }
     return {};
   });

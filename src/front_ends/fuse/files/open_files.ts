@@ -227,7 +227,8 @@ export class OpenFiles {
     const { node, status } = file;
     if (node.openCount > 1 || !status.isPersisted) return;
     const client = await file.clientOf(identity);
-    client.files.prefetch(this.#view.noteRead(identity, node));
+    const hint = this.#view.noteRead(identity, node);
+    client.files.prefetch(hint.files, hint);
     try {
       await file.readerOf(client).prefetch();
       if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0)

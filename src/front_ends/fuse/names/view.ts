@@ -11,6 +11,7 @@ import type { Path } from "../../../base/common/path.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { StatusOptions } from "../../../client/options.ts";
+import { type Hint, NO_HINT } from "../../../client/read/prefetch.ts";
 import { DirectoryCache } from "../../../client/session/directory_cache.ts";
 import type { Watch } from "../../../client/session/session.ts";
 import type { Cluster } from "../cluster.ts";
@@ -252,8 +253,8 @@ export class View {
   }
 
   /** A file's bytes are about to be fetched. @returns the files to prefetch with it */
-  noteRead(identity: Identity, { parent, name }: Node): FileStatus[] {
-    return parent === null ? [] : this.#leases.noteRead(identity, parent.path, name);
+  noteRead(identity: Identity, { parent, name }: Node): Hint {
+    return parent === null ? NO_HINT : this.#leases.noteRead(identity, parent.path, name);
   }
 
   /** The kernel keeps one name of a directory, and any number of a file. */
