@@ -10,7 +10,6 @@ import type { FileStatus } from "../../client/file_status.ts";
 import type { UserClients } from "../../client/user_clients.ts";
 import { lengthOfAll, Payload } from "../../data_plane/payload.ts";
 import { Cluster } from "./cluster.ts";
-import { hasLostWrites, reportFailure } from "./files/handle.ts";
 import { OpenFiles } from "./files/open_files.ts";
 import { ReadBudgets } from "./files/read_budget.ts";
 import type { Spool } from "./files/scratch.ts";
@@ -260,12 +259,8 @@ export class MountedFiles {
           Math.max(operation.readaheadBytes, READAHEAD_BYTES),
           this.#streams,
         );
-      case "read": {
-        const handle = files.get(operation.handle);
-        if (hasLostWrites(handle)) reportFailure(handle);
-        handle.file.node.hasPages ||= operation.isPaged === true;
-        return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
-      }
+      case "read":
+        return files.read(operation);
       case "write":
         await files.write(operation, unique);
         return countAnswer(unique, operation.data.length);

@@ -9,8 +9,10 @@ import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { type PosixAttributes, SETGID, SETUID } from "../../../base/common/posix.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
+import type { FileSystem } from "../../../client/file_system.ts";
 import { AS_KNOWN } from "../../../client/options.ts";
 import type { Session } from "../../../client/session/session.ts";
+import { releaseAll } from "../../../data_plane/payload.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
@@ -24,6 +26,7 @@ import { checkStorable } from "../names/storable_names.ts";
 import { READ, type View, WRITE } from "../names/view.ts";
 import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { handleOfRow, rowOfHandle } from "../recovery/saved_handle.ts";
+import { Footers } from "./footers.ts";
 import { type Handle, hasLostWrites, reportFailure } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
@@ -56,6 +59,7 @@ export class OpenFiles {
   readonly #parts: OpenFileParts;
   readonly #view: View;
   readonly #external: ExternalWrites;
+  readonly #footers = new Footers();
   readonly #byNode = new TransientMap<number, Shared>();
   readonly #handles = new TransientMap<number, Handle>();
   /** Truncations that the previous process may have made, by their requests. */
@@ -232,7 +236,7 @@ export class OpenFiles {
     try {
       await file.readerOf(client).prefetch();
       if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0)
-        await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
+        await this.#probe(client.files, file);
     } catch {
       const now = await this.#view.refresh(identity, node);
       // A version that was written after a rename has never had the name that is being opened.
@@ -240,6 +244,18 @@ export class OpenFiles {
         throw new FuseError("ESTALE");
       if (node.openCount === 1) file.adopt(now.status, now.askedAt);
     }
+  }
+
+  /** Reads one byte. The footer comes meanwhile; its errors are left to the program's own read. */
+  async #probe(files: FileSystem, file: OpenFile): Promise<void> {
+    const { status } = file;
+    const footerBytes = this.#footers.noteOpen(file);
+    if (footerBytes > 0)
+      files
+        .openKnown(status)
+        .payloadsAt(status.lengthBytes - footerBytes, footerBytes)
+        .then(releaseAll, () => undefined);
+    await files.openKnown(status, "NO_CACHE").readAt(0, 1);
   }
 
   #fileOf(node: Node, status: FileStatus): OpenFile {
@@ -342,6 +358,15 @@ export class OpenFiles {
       view.nodes.forget(node.id, 1);
       throw error;
     }
+  }
+
+  read({ handle: number, offsetBytes, lengthBytes, isPaged }: OperationOf<"read">) {
+    const handle = this.get(number);
+    const { file } = handle;
+    if (hasLostWrites(handle)) reportFailure(handle);
+    file.node.hasPages ||= isPaged === true;
+    this.#footers.noteRead(file, file.lengthBytes - offsetBytes);
+    return file.read(handle, offsetBytes, lengthBytes);
   }
 
   /** Copies the data before it returns its promise. */
