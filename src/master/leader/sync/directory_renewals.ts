@@ -7,6 +7,7 @@
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
+import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Path } from "../../../base/common/path.ts";
 import {
@@ -21,8 +22,11 @@ import type { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
 
-/** The size of a directory that was never listed is unknown. */
-const UNLISTED_NAMES_MIN = 32;
+/**
+ * The size of a directory that was never listed is unknown. One of large files is listed sooner: it
+ * is mostly short, and a read of such a file costs more than a page of names.
+ */
+const UNLISTED_NAMES_MIN = { ofAny: 32, ofLarge: 6 };
 const DIRECTORIES_MAX = 10_000;
 
 const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
@@ -33,6 +37,13 @@ type Demand = {
   endMs: number;
   renewal?: Promise<void> | undefined;
 };
+
+type Used = { readonly name: string; readonly lengthBytes?: number };
+
+/** The children that a directory is taken to have until it is listed. */
+function assumedCount(usedBytes = 0): number {
+  return KEYS_PER_LOOKUP * UNLISTED_NAMES_MIN[usedBytes > SMALL_FILE_BYTES ? "ofLarge" : "ofAny"];
+}
 
 export class DirectoryRenewals {
   readonly #parts: SyncParts;
@@ -46,20 +57,21 @@ export class DirectoryRenewals {
 
   /**
    * Notes that a call has used a persisted child.
+   * @param child without a length, it is a directory or missing
    * @returns a running listing that is worth waiting for; it ignores errors of the store
    */
-  noteUse(directory: DirectoryInode, name: string, intervalMs: number): Promise<void> | undefined {
+  noteUse(directory: DirectoryInode, child: Used, intervalMs: number): Promise<void> | undefined {
     const { id, isListed, childCount } = directory;
     const nowMs = this.#queries.now();
     const demand = this.#demands.get(id) ?? { policy: new RenewalPolicy(), endMs: nowMs };
     const { policy } = demand;
     if (nowMs >= demand.endMs && demand.renewal === undefined) {
       policy.names.clear();
-      policy.childCount = Math.max(childCount, isListed ? 0 : UNLISTED_NAMES_MIN * KEYS_PER_LOOKUP);
+      policy.childCount = Math.max(childCount, isListed ? 0 : assumedCount(child.lengthBytes));
       demand.endMs = nowMs + intervalMs;
       this.#demands.set(id, demand);
     }
-    policy.noteUse(name);
+    policy.noteUse(child.name);
     if (!policy.isDue(nowMs, this.#queries.known.of(id).listedMs + intervalMs, intervalMs)) return;
     if (demand.renewal === undefined && !this.#isOfObjects(id)) return void policy.names.clear();
     demand.renewal ??= this.#renew(directory, demand, intervalMs).finally(() => {
@@ -88,7 +100,8 @@ export class DirectoryRenewals {
       policy.noteRenewal(begunMs, this.#queries.now(), begunMs + intervalMs);
       demand.endMs = begunMs;
     } catch {
-      policy.childCount = 2 * paidKeys; // lookups go on, and report what is wrong
+      // Lookups go on, and report what is wrong.
+      policy.childCount = Math.max(2 * paidKeys, isListed ? 0 : assumedCount());
     }
   }
 

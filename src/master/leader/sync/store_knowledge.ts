@@ -28,8 +28,8 @@ type Directory = {
   listedMs: number;
   /** When this leader created it; it was empty then. */
   createdMs: number;
-  /** Whether the last lookup of an unknown name found nothing. */
-  hasMissed: boolean;
+  /** Whether the last lookup of an unknown name found nothing, or a directory. */
+  hadNoFile: boolean;
   /** The last listing's digests, kept while the namespace agrees with it. */
   digests?: readonly PageDigest[] | undefined;
   /** Whether that listing has found a change, so that the next one probably will. */
@@ -38,7 +38,7 @@ type Directory = {
   failedCount: number;
 };
 
-const UNKNOWN = { listedMs: CACHED, createdMs: CACHED, hasMissed: false, failedCount: 0 };
+const UNKNOWN = { listedMs: CACHED, createdMs: CACHED, hadNoFile: false, failedCount: 0 };
 
 export class StoreKnowledge {
   readonly #state: SyncParts["state"];

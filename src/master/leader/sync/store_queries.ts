@@ -79,7 +79,7 @@ export class StoreQueries {
       isRead &&
       parent?.kind === "directory" &&
       !parent.isListed &&
-      !this.known.of(parentId).hasMissed
+      !this.known.of(parentId).hadNoFile
     );
   }
 
@@ -91,7 +91,7 @@ export class StoreQueries {
       directory.pathOf(name),
       this.#expectsFile(id, known, isRead),
     );
-    if (known === null) this.known.note(id, { hasMissed: status === null });
+    if (known === null) this.known.note(id, { hadNoFile: status?.isDirectory ?? true });
     const missing = status === null ? view.child(id, name) : null;
     if (missing !== null && isSettled(this.#parts.state.view, missing))
       await directory.requireRoot(directory.pathOf(name));

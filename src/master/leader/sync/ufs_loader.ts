@@ -149,7 +149,7 @@ export class UfsLoader {
     if (intervalMs <= 0 || parent?.kind !== "directory" || inode?.isInUfs !== true) return;
     const isOwn = this.#known.isOwn(parent, sinceMs) && this.#cachesAbsence(path);
     if (isOwn && this.#known.isFresh(inode, sinceMs)) return;
-    const renewal = this.#renewals.noteUse(parent, inode.name, intervalMs);
+    const renewal = this.#renewals.noteUse(parent, inode, intervalMs);
     if (renewal === undefined || this.#known.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, () => renewal);
   }
@@ -160,7 +160,7 @@ export class UfsLoader {
     const intervalMs = this.#intervalAt(path, freshness);
     if (next === null || intervalMs <= 0 || !this.#cachesAbsence(path)) return;
     if (this.#known.isComplete(next.parent, sinceMs)) return;
-    const renewal = this.#renewals.noteUse(next.parent, next.name, intervalMs);
+    const renewal = this.#renewals.noteUse(next.parent, next, intervalMs);
     return renewal && this.#orCached(path, freshness, () => renewal);
   }
 
