@@ -222,6 +222,7 @@ function fakeMasters(
       "listStatusPartial",
       Promise.resolve({ fileInfos: [FILE], isTruncated: true, fileCount: 5 }),
     ),
+    reportListed: note("reportListed", Promise.resolve()),
     leaseDirectory: note("leaseDirectory", Promise.resolve({ children: [], durationMs: 0 })),
     createDirectory: note("createDirectory", Promise.resolve()),
     createFile: note("createFile", Promise.resolve(FILE)),

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdir, readFile, statfs } from "node:fs/promises";
+import { open, readdir, readFile, statfs } from "node:fs/promises";
 import { basename } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
@@ -15,7 +15,7 @@ import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
 import { useMount } from "../process/mounted_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
 import { reasonNotToMount } from "../process/this_host.ts";
-import { BUCKET, bucketOptions, bucketSettings, ColdData } from "./cold_data.ts";
+import { BUCKET, bucketOptions, bucketSettings, ColdData, MiB } from "./cold_data.ts";
 import { DistantStore } from "./distant_store.ts";
 import { S3Server } from "./s3_servers.ts";
 
@@ -24,19 +24,21 @@ const CONTENT = randomBytes(1024);
 const SHUFFLED = Array.from({ length: COUNT }, (_, at) => (at * 193) % COUNT);
 /** Heartbeats depend on the time that passes, not on the files that are read. */
 const CALLS =
-  /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|RenewDirectories|ListStatus\w*)".* (\d+)$/gm;
+  /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|RenewDirectories|ReportListed|ListStatus\w*)".* (\d+)$/gm;
 const WORKER_CALLS = /^Rockpool_Calls\{method="(?:GetFileInfo|CommitBlock)".* (\d+)$/gm;
 
 describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount() }, () => {
   const mounted = useMount(["-o", "attr_timeout=600"]);
   let server: S3Server;
   let store: DistantStore;
+  let data: ColdData;
   let fresh: () => string;
 
   before(async () => {
     server = await S3Server.start(BUCKET);
     store = await DistantStore.start(server.port);
-    fresh = await new ColdData(server).copies(CONTENT, COUNT);
+    data = new ColdData(server);
+    fresh = await data.copies(CONTENT, COUNT);
     const settings = Object.entries(bucketSettings(store.endpoint));
     const properties = new Map(settings.filter(([name]) => !name.endsWith("root.ufs")));
     fresh();
@@ -179,6 +181,46 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal((await epoch(fresh(), [7])).requests, 1);
     const { requests } = await epoch(fresh(), SHUFFLED.slice(0, 50));
     assert.ok(requests > 50 && requests <= 100, `${requests} requests`);
+  });
+
+  test("a walk takes one call for a directory, and leaves those beyond its end unlisted", async () => {
+    const nameOf = (n: number) => `${100 + (n % 200)}/${n}`;
+    const path = (await data.copies(CONTENT, 2000, nameOf))();
+    await store.takeCounts();
+    const before = await callCount();
+    for (const name of (await readdir(mounted.at(path))).slice(0, 150))
+      assert.equal((await readdir(mounted.at(`${path}/${name}`))).length, 10);
+    // Up to 64 directories are leased in vain.
+    atMost((await callCount()) - before, 150 + 64 + 50);
+    atMost((await store.takeCounts()).requests, 16);
+    const bucket = new S3Bucket(bucketOptions(server.endpoint));
+    await bucket.put(`${path.slice(1)}/250/new`, CONTENT);
+    const names: string[] = [];
+    for await (const { name } of mounted.files.listStatus(`${path}/250`)) names.push(name);
+    assert.equal(names.at(-1), "new");
+  });
+
+  test("an open fetches a footer only after one was read, and still finds a new version", async () => {
+    const content = randomBytes(4 * MiB);
+    const path = (await data.copies(content, 6))();
+    await readdir(mounted.at(path));
+    const use = async (name: number, positionBytes: number | null) => {
+      const file = await open(mounted.at(`${path}/${name}`));
+      const { requests: ofOpen } = await store.takeCounts();
+      const found = positionBytes === null ? null : await file.read({ position: positionBytes });
+      await file.close();
+      return { ofOpen, ofRead: (await store.takeCounts()).requests, bytes: found?.buffer };
+    };
+    const footerAt = content.length - 16_384;
+    await store.takeCounts();
+    assert.equal((await use(0, 0)).ofOpen, 1);
+    const bytes = content.subarray(footerAt);
+    assert.deepEqual(await use(1, footerAt), { ofOpen: 1, ofRead: 1, bytes });
+    assert.deepEqual(await use(2, footerAt), { ofOpen: 2, ofRead: 0, bytes });
+    const changed = randomBytes(content.length);
+    await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/3`, changed);
+    assert.deepEqual((await use(3, footerAt)).bytes, changed.subarray(footerAt));
+    assert.deepEqual([(await use(4, null)).ofOpen, (await use(5, null)).ofOpen], [2, 1]);
   });
 
   test("fs load makes one call for 20 files, and fetches each once", async () => {

@@ -107,6 +107,9 @@ export const SMALL_FILE_BYTES = 1024 * 1024;
 /** Directory leases that one call renews. Each may start a listing. */
 export const RENEWALS_MAX = 32;
 
+/** Listings that are further apart are no tree walk: a person expects current answers. */
+export const WALK_STEP_MS = 1000;
+
 /**
  * A login that was not used for three days ends: `alluxio.security.stale.channel.purge.interval`.
  */

@@ -143,14 +143,33 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   }
 
   /** A page of a listing. Null: ask the masters for a plain one. */
-  async list(user: User, path: Path, startAfter: string): Promise<LeasedPage | null> {
+  list(user: User, path: Path, startAfter: string): Promise<LeasedPage | null> {
+    return this.#list(user, path, startAfter, "LISTING");
+  }
+
+  /** Leases the first page of a directory that a walk is about to list. */
+  async listAhead(user: User, path: Path): Promise<void> {
+    if (!this.#isFull) await this.#list(user, path, "", "AHEAD");
+  }
+
+  /** The page of `listAhead`, if it may stand for a listing. */
+  async listedAhead(user: User, path: Path): Promise<LeasedPage | null> {
+    const directory = this.#directories.get(keyOf(user, path));
+    const lease = directory?.lease;
+    if (!directory || !lease) return null;
+    const page = lease.first;
+    const isWhole = page.isListed || performance.now() < page.aheadUntilMs;
+    return isWhole && (await this.#isCurrent(directory, lease, page, LISTING)) ? page : null;
+  }
+
+  async #list(user: User, path: Path, startAfter: string, purpose: Purpose) {
     const directory = this.#directoryAt(user, path);
     if (directory === null) return null;
     const { lease } = directory;
     const cached = lease?.pageAfter(startAfter);
     if (lease && cached?.isListed && (await this.#isCurrent(directory, lease, cached, LISTING)))
       return cached;
-    const page = await this.#request(user, path, startAfter, "LISTING");
+    const page = await this.#request(user, path, startAfter, purpose);
     // After a recall of only the listing, the other pages still serve lookups.
     const isKept = page && cached?.isListed && lease?.isContinuedBy(page, performance.now());
     if (page?.startAfter === "" && !(isKept && this.#isLive(directory, lease)))

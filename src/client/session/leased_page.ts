@@ -84,6 +84,8 @@ export class LeasedPage {
   /** Whether all names are missing, unless they are recalled. */
   readonly provesAbsence: boolean;
   readonly absentUntilMs: number;
+  /** Until then, a walk may list it although it is not `isListed`. */
+  readonly aheadUntilMs: number;
   readonly plan: PrefetchPlan;
   #rows: Buffer;
   readonly #offsets: Uint32Array;
@@ -94,7 +96,7 @@ export class LeasedPage {
     answer: LeaseDirectoryResponse,
     sentMs: number,
   ) {
-    const { names, rows, durationMs, absenceMs = 0 } = answer;
+    const { names, rows, durationMs, absenceMs = 0, aheadMs = 0 } = answer;
     invariant(names.length === rows.length, "each leased child has a row");
     this.nodeId = answer.nodeId ?? -1n;
     this.mountId = answer.mountId ?? -1;
@@ -109,6 +111,7 @@ export class LeasedPage {
     this.watchedUntilMs = watch.endMs;
     this.provesAbsence = absenceMs > 0 && answer.childCount === 0;
     this.absentUntilMs = sentMs + absenceMs * USED_SHARE;
+    this.aheadUntilMs = sentMs + aheadMs * USED_SHARE;
     this.#rows = Buffer.concat(rows);
     this.#offsets = new Uint32Array(rows.length + 1);
     for (const [at, { length }] of rows.entries())

@@ -18,8 +18,8 @@ import type { MasterPort, Signal } from "../ports.ts";
 import { LeasedPage } from "./leased_page.ts";
 import { Session, type SessionOptions, type Watch } from "./session.ts";
 
-const { OpenSession, LeaseDirectory, RenewDirectories, SetLock, TestLock, FindNode } =
-  ClientSessions.methods;
+const { OpenSession, LeaseDirectory, RenewDirectories, ReportListed } = ClientSessions.methods;
+const { SetLock, TestLock, FindNode } = ClientSessions.methods;
 /** The listing of a large directory is no sign of a failed leader. */
 const AwaitRenewals = { ...RenewDirectories, isLongPoll: true };
 const TIMEOUT_MS = 30_000;
@@ -172,6 +172,11 @@ export class Sessions {
     return leases.map((lease) =>
       lease.rights === undefined ? null : new LeasedPage({ startAfter: "", watch }, lease, sentMs),
     );
+  }
+
+  /** Names directories that were leased `AHEAD`, and have been listed since. */
+  async reportListed(paths: readonly string[]): Promise<void> {
+    await this.#port.unary(ReportListed, { paths, syncIntervalMs: this.#syncIntervalMs }, null);
   }
 
   /** Where a file or directory is now, in whatever version. @throws RockpoolError NOT_FOUND */

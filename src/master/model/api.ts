@@ -351,7 +351,7 @@ export type ListPage = {
 /** See sessions.proto for the types of a directory lease. */
 export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly startAfter: string;
-  readonly purpose: "lookups" | "listing" | "renewal";
+  readonly purpose: "lookups" | "listing" | "ahead" | "renewal";
   /** False for a client that only understands the recall of all pages. */
   readonly recallsNames: boolean;
   readonly stamp?: number | undefined;
@@ -376,6 +376,7 @@ export type DirectoryLease = {
   readonly grants?: readonly (Uint8Array | undefined)[] | undefined;
   readonly durationMs: number;
   readonly absenceMs?: number;
+  readonly aheadMs?: number | undefined;
   readonly nodeId?: InodeId;
   readonly rights?: string;
   readonly isListed?: boolean;
@@ -428,6 +429,8 @@ export interface FileSystemMaster {
   listStatus(call: Call, path: Path, options: ListOptions): AsyncIterable<readonly FileInfo[]>;
   listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage>;
   leaseDirectory(call: Call, path: Path, options: LeaseOptions): Promise<DirectoryLease>;
+  /** A walk has listed a directory that it had leased ahead. */
+  reportListed(call: Call, path: Path): Promise<void>;
   createDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<void>;
   createFile(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile>;
   newBlockId(call: Call, path: Path): Promise<BlockId>;

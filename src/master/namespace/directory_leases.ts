@@ -49,13 +49,17 @@ export class DirectoryLeases {
     const { state, world, loader, sessions, leasesDirectories } = this.#parts;
     if (!leasesDirectories) return REFUSED;
     const calledMs = world.clock.monotonicMs();
-    await this.#sync(call, path, options);
+    const window = await this.#sync(call, path, options);
     const found = this.#listable(call, path);
     if (found === null) return REFUSED;
     const { inode, chain } = found;
     const freshMs = Math.min(LEASE_MS, loader.freshForMs(found, freshnessFor(call)));
+    const windowMs = window?.remainingMs() ?? 0;
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
-    const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
+    const isWhole = (inode.isListed && inode.isInUfs) || windowMs > 0;
+    if (options.purpose === "ahead" && !(isWhole && freshMs > 0)) return REFUSED;
+    const tookMs = world.clock.monotonicMs() - calledMs;
+    const durationMs = Math.max(0, Math.floor(freshMs + tookMs));
     const sign =
       this.#parts.signsGrants && inode.childCount > 0
         ? sessions.grantSigner(call.principal, chain)
@@ -88,6 +92,7 @@ export class DirectoryLeases {
       grants,
       durationMs,
       absenceMs,
+      aheadMs: windowMs > 0 ? Math.floor(windowMs + tookMs) : undefined,
       nodeId: nodeIdOf(inode),
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,
@@ -97,6 +102,17 @@ export class DirectoryLeases {
     };
   }
 
+  /** Has a directory count as listed, unless its window has ended. */
+  async reportListed(call: Call, path: Path): Promise<void> {
+    await this.#parts.begin();
+    await this.#loadFromWindow(call, path, true);
+  }
+
+  async #loadFromWindow(call: Call, path: Path, isReached: boolean) {
+    const found = this.#listable(call, path);
+    return found && this.#parts.loader.loadFromWindow(found, freshnessFor(call), isReached);
+  }
+
   #listable({ principal }: Call, path: Path) {
     const walk = this.#parts.state.view.walk(path);
     const inode = targetOf(walk);
@@ -104,17 +120,22 @@ export class DirectoryLeases {
     return mayAccess(principal, inode, READ | EXECUTE) ? { inode, path, chain: walk.inodes } : null;
   }
 
-  /** Precedes the watch, which the children that it loads would recall. */
-  async #sync(call: Call, path: Path, { purpose, startAfter }: LeaseOptions): Promise<void> {
+  /**
+   * Precedes the watch, which the children that it loads would recall.
+   * @returns the window from which they were loaded ahead
+   */
+  async #sync(call: Call, path: Path, { purpose, startAfter }: LeaseOptions) {
     const { begin, journal, reader, loader } = this.#parts;
     if (purpose === "listing" && startAfter === "") {
       await loader.follow((await reader.beginListing(call, path, "once")).id, freshnessFor(call));
-      return;
+      return null;
     }
     await begin();
     await journal.readBarrier();
+    if (purpose === "ahead") return this.#loadFromWindow(call, path, false);
     const renewed = purpose === "renewal" ? this.#listable(call, path) : null;
     if (renewed !== null) await loader.listAhead(renewed, freshnessFor(call), LEASE_MS);
+    return null;
   }
 
   async #page(

@@ -253,6 +253,7 @@ function fileSystemOf(
     listStatus: reader.listStatus.bind(reader),
     listStatusPartial: reader.listStatusPartial.bind(reader),
     leaseDirectory: leases.grant.bind(leases),
+    reportListed: leases.reportListed.bind(leases),
     getFilePath: reader.getFilePath.bind(reader),
     mountPoints: reader.mountPoints.bind(reader),
     mountedStore: reader.mountedStore.bind(reader),

@@ -23,7 +23,7 @@ import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./po
 const TIMEOUT_MS = { min: 3000, max: 3_600_000 };
 const LABEL_CHARS_MAX = 200;
 /** By their numbers in `LeasePurpose`. */
-const PURPOSES = ["lookups", "listing"] as const;
+const PURPOSES = ["lookups", "listing", "ahead"] as const;
 
 function sessionFromWire({ sessionId, label, timeoutMs }: OpenSessionRequest) {
   if (sessionId <= 0n || !(timeoutMs >= TIMEOUT_MS.min && timeoutMs <= TIMEOUT_MS.max))
@@ -40,18 +40,22 @@ function lockOf({ sessionId, nodeId, lock }: LockRequest) {
   return [nodeId as InodeId, { sessionId, ...lockFromWire(lock) }] as const;
 }
 
+function checkCount({ length }: readonly string[]): void {
+  if (length > RENEWALS_MAX)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `A call names at most ${RENEWALS_MAX} directories, not ${length}`,
+      "Make several calls",
+    );
+}
+
 /** The failure of one directory is its refusal, so that the others keep their leases. */
 function renewAll(
   ports: MasterServicePorts,
   call: Call,
   { paths, watch }: RenewDirectoriesRequest,
 ) {
-  if (paths.length > RENEWALS_MAX)
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `A call renews at most ${RENEWALS_MAX} directories, not ${paths.length}`,
-      "Make several calls",
-    );
+  checkCount(paths);
   // It leases no page, so the watch stays of the kind that the pages have asked for.
   const options = { watch, startAfter: "", purpose: "renewal", recallsNames: true } as const;
   const renew = async (path: string) => {
@@ -93,6 +97,14 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
       leaderUnary(ports, methods.RenewDirectories, async (request, context) => {
         const call = await callOf(ports, context, { syncIntervalMs: request.syncIntervalMs });
         return { leases: await renewAll(ports, call, request) };
+      }),
+      leaderUnary(ports, methods.ReportListed, async ({ paths, syncIntervalMs }, context) => {
+        checkCount(paths);
+        const call = await callOf(ports, context, { syncIntervalMs });
+        await Promise.all(
+          paths.map(parsePath).map((at) => ports.fileSystem.reportListed(call, at)),
+        );
+        return {};
       }),
       leaderChange(ports, methods.SetLock, async (request, context) => {
         const call = await callOf(ports, context, { operationId: request.operationId });

@@ -107,8 +107,10 @@ export class Directories {
       this.#failed.delete(node);
       throw new FuseError("EIO", new Error(`The last listing of ${node.path} has failed`));
     }
-    if ((await this.#view.current(actor, node, READ)) === null)
-      await this.#view.confirm(actor, node, { accessBits: READ });
+    const isPermitted =
+      (await this.#view.isListedAhead(actor, node)) ||
+      (await this.#view.current(actor, node, READ)) !== null;
+    if (!isPermitted) await this.#view.confirm(actor, node, { accessBits: READ });
     if (this.#toSync.has(node))
       await this.#sync(actor, node).finally(() => this.#toSync.delete(node));
     // The kernel may have forgotten the node, if a signal has ended the open.

@@ -24,6 +24,7 @@ import { FILE_TYPE } from "../kernel/protocol.ts";
 import { type Actor, Addressing, childPath } from "./addressing.ts";
 import { type Node, type Nodes, versionOf } from "./nodes.ts";
 import type { Retries } from "./retries.ts";
+import { Walks } from "./walks.ts";
 
 export const READ = 4;
 export const WRITE = 2;
@@ -93,6 +94,7 @@ export class View {
   /** The statuses last sent to the kernel. Only `#leases` proves a status current. */
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
   readonly #leases: DirectoryCache<Identity, Known>;
+  readonly #walks: Walks;
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
@@ -115,6 +117,7 @@ export class View {
     this.accounts = accounts;
     this.address = new Addressing(cluster, nodes, isConfined);
     this.#leases = new DirectoryCache(cluster);
+    this.#walks = new Walks(cluster, this.#leases);
     this.#validMs = validMs;
   }
 
@@ -239,13 +242,19 @@ export class View {
     return { status: found.status, identity, askedAt, askedMs };
   }
 
+  /** Whether a directory is leased ahead of a walk, which proves that the caller may list it. */
+  async isListedAhead({ identity, isRetry }: Actor, node: Node): Promise<boolean> {
+    return !isRetry && (await this.#walks.ahead(identity, node.path))?.nodeId === node.nodeId;
+  }
+
   /** A page of a listing, under its directory's lease; null if there is none. */
   async leasedPage(identity: Identity, node: Node, after: string): Promise<Page | null> {
     if (this.#validMs === 0) return null;
     const { askedAt, askedMs } = this.asking(identity);
-    const page = await this.#leases.list(identity, node.path, after);
-    if (page?.nodeId !== node.nodeId) return null;
-    const children = page.all().map((status) => {
+    const listed = await this.#walks.list(identity, node.path, after);
+    if (listed?.page.nodeId !== node.nodeId) return null;
+    const { page } = listed;
+    const children = listed.children.map((status) => {
       const isCurrent = status.isLeased === true || page.sentMs >= askedMs;
       return { status, identity, askedAt, askedMs: isCurrent ? askedMs : -Infinity };
     });

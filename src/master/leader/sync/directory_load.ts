@@ -67,8 +67,11 @@ export class DirectoryLoad {
     if (!this.#isFirst) this.#expected = reconciler.known.of(observed.id).digests;
   }
 
-  /** @returns whether the store has the directory */
-  async run(prefetch: () => Promise<Prefetched | null>): Promise<boolean> {
+  /**
+   * @param isAhead whether nobody has asked for the listing yet, so that it does not count
+   * @returns whether the store has the directory
+   */
+  async run(prefetch: () => Promise<Prefetched | null>, isAhead = false): Promise<boolean> {
     const { id, directory } = this.#observed;
     const { known } = this.#reconciler;
     if (this.#expected === undefined) await this.#beginComparing();
@@ -89,8 +92,9 @@ export class DirectoryLoad {
       await (exists ? directory.requireDisk() : directory.requireStore());
     await this.#journalSkipped();
     // A missing folder may still appear, so it does not count as listed.
-    await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
-    if (exists && this.#agreesWithListing()) this.#keepDigests();
+    const isListed = exists && !isAhead;
+    await this.#reconciler.apply(this.#observed, this.#lastFindings(), isListed);
+    if (isListed && this.agreesWithListing()) this.#keepDigests();
     return exists;
   }
 
@@ -135,7 +139,7 @@ export class DirectoryLoad {
   }
 
   /** Whether the directory has exactly the children that the listing has shown. */
-  #agreesWithListing(): boolean {
+  agreesWithListing(): boolean {
     const { id, observation } = this.#observed;
     const inode = this.#parts.state.view.inode(id);
     const { isVoid, isContradicted, changed } = observation;

@@ -16,9 +16,9 @@ import { isSettled } from "./difference.ts";
 import { DirectoryLoad } from "./directory_load.ts";
 import { ListingProgress } from "./listing_progress.ts";
 import { type Observed, OUTDATED, Reconciler } from "./reconciler.ts";
-import { EVER, type Name, type StoreKnowledge } from "./store_knowledge.ts";
+import { CACHED, EVER, type Name, type StoreKnowledge } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
-import { TreeWalks, type WalkHint } from "./tree_walks.ts";
+import { type Prefetched, TreeWalks, type WalkHint } from "./tree_walks.ts";
 
 export type ListQuery = {
   readonly sinceMs: number;
@@ -26,6 +26,8 @@ export type ListQuery = {
   /** Whether to answer as soon as the first children are loaded. */
   readonly streams: boolean;
 };
+
+type WindowQuery = Omit<ListQuery, "streams">;
 
 export class StoreQueries {
   readonly known: StoreKnowledge;
@@ -124,7 +126,7 @@ export class StoreQueries {
   /** Follows the running listing, and then another one if that was too old for the call. */
   #follow(id: InodeId, query: ListQuery, calledMs: number, from: string) {
     const shared = this.#listings.get(id);
-    const listing = shared ?? this.#startListing(id, query.walk);
+    const listing = shared ?? this.#startListing(id, (to) => this.#list(id, query.walk, to));
     const isEarlier = listing.begunMs < calledMs;
     const isTooOld = () => listing === shared && listing.begunMs < query.sinceMs;
     const step = async (known: string): Promise<Loading | undefined> => {
@@ -142,26 +144,58 @@ export class StoreQueries {
     return step(from);
   }
 
-  #startListing(id: InodeId, walk: WalkHint): ListingProgress {
+  #startListing(id: InodeId, compare: (to: ListingProgress) => Promise<void>): ListingProgress {
     const listing = new ListingProgress(this.now(), (progress) =>
-      this.#list(id, walk, progress).finally(() => this.#listings.delete(id)),
+      compare(progress).finally(() => this.#listings.delete(id)),
     );
     this.#listings.set(id, listing);
     return listing;
   }
 
+  /**
+   * Reconciles the children of a directory if a window of a walk has them.
+   * @param isReached false while the walk is not there, so that it does not count as listed
+   * @returns the window, if the directory now has exactly its children
+   */
+  async loadFromWindow(id: InodeId, { sinceMs, walk }: WindowQuery, isReached: boolean) {
+    if (walk === null || this.#isListed(id, sinceMs) || this.#listings.has(id)) return null;
+    const loaded: { window: Prefetched | null } = { window: null };
+    const compare = async (progress: ListingProgress) => {
+      progress.begunMs = CACHED; // so every call that follows it checks the result
+      loaded.window = await this.#reconciler.observe(id, "children", async (observed) => {
+        const window = await this.#walks.peek(walk, observed.directory, !isReached);
+        if (window === null) return null;
+        const { load } = await this.#compare(observed, progress, async () => window, !isReached);
+        return load.agreesWithListing() ? window : null;
+      });
+    };
+    await this.#startListing(id, compare).ended;
+    return loaded.window;
+  }
+
   async #list(id: InodeId, walk: WalkHint, progress: ListingProgress): Promise<void> {
     const exists = await this.#reconciler.observe(id, "children", async (observed) => {
-      const { directory, observation } = observed;
-      const load = new DirectoryLoad(this.#parts, this.#reconciler, observed, progress);
-      const isThere = await load.run(() => this.#walks.enter(walk, directory));
-      progress.begunMs = Math.min(progress.begunMs, observation.begunMs);
-      this.known.note(id, { listedMs: observation.begunMs });
-      return isThere;
+      const prefetch = () => this.#walks.enter(walk, observed.directory);
+      return (await this.#compare(observed, progress, prefetch)).exists;
     });
     // If it stayed as an empty directory, readers would take the names that they have for all.
     const vanished = exists === false && progress.hasBegun && this.#parts.state.view.inode(id);
     if (vanished) await this.lookUp(vanished, this.now());
+  }
+
+  /** See `DirectoryLoad.run`. */
+  async #compare(
+    observed: Observed,
+    progress: ListingProgress,
+    prefetch: () => Promise<Prefetched | null>,
+    isAhead = false,
+  ) {
+    const { id, observation } = observed;
+    const load = new DirectoryLoad(this.#parts, this.#reconciler, observed, progress);
+    const exists = await load.run(prefetch, isAhead);
+    progress.begunMs = Math.min(progress.begunMs, observation.begunMs);
+    this.known.note(id, { listedMs: observation.begunMs });
+    return { exists, load };
   }
 
   /** Waits for the end of the listings in a tree whose readers have names already. */

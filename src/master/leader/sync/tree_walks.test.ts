@@ -1,9 +1,12 @@
 /** The requests that lookups, listings and walks cost in a bucket, and that their answers hold. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
+import { SMALL_FILE_BYTES, WALK_STEP_MS } from "../../../base/common/limits.ts";
+import { deferred, yieldToEvents } from "../../../base/world/waiting.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import type { Call, ListOptions } from "../../model/api.ts";
+import type { DirectoryInode } from "../../model/inode.ts";
 import {
   at,
   createMasterFixture,
@@ -12,7 +15,7 @@ import {
   STATUS,
 } from "../../namespace/master_fixture.ts";
 import { REMOVE, root } from "../ufs_fixture.ts";
-import { STEP_MAX_MS, WINDOW_TTL_MS } from "./tree_walks.ts";
+import { WINDOW_TTL_MS } from "./tree_walks.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -116,7 +119,7 @@ test("calls that want current answers, and those after a pause, use no earlier w
   assert.equal((await list(master, "/t/d14", { isRecursive: true })).length, 2);
   const call = { ...walker, syncIntervalMs: WINDOW_TTL_MS - 1 };
   assert.equal((await list(master, "/t/d15", {}, call)).length, 2);
-  master.world.pass(STEP_MAX_MS + 1);
+  master.world.pass(WALK_STEP_MS + 1);
   assert.equal((await list(master, "/t/d16")).length, 2);
 });
 
@@ -139,4 +142,86 @@ for (const trouble of ["refused", "slow"])
     };
     assert.equal((await list(master, "/t", { isRecursive: true })).length, 10);
     assert.equal(flatCount, trouble === "refused" ? 2 : 1); // the SDK repeats a lean request
+  });
+
+/** A walk that has leased /t/d13 ahead, which no other request has touched. */
+async function leasingMaster() {
+  const master = await walkingMaster();
+  await master.sessions.open(root, { sessionId: 1n, label: "host", timeoutMs: 600_000 });
+  const watch = { sessionId: 1n, durationMs: 600_000 };
+  const options = { watch, startAfter: "", purpose: "ahead", recallsNames: true } as const;
+  const leaseAhead = (path: string, call = walker) =>
+    master.fileSystem.leaseDirectory(call, at(path), options);
+  const { children, isListed, aheadMs = 0 } = await leaseAhead("/t/d13");
+  assert.deepEqual([children.length, isListed, s3.asked], [1, false, []]);
+  assert.ok(aheadMs > 0 && aheadMs <= WINDOW_TTL_MS, `${aheadMs} ms`);
+  const report = (call = walker) => master.fileSystem.reportListed(call, at("/t/d13"));
+  return { master, leaseAhead, report };
+}
+
+test("a directory that was leased ahead is listed once the walk reports it", async () => {
+  const { master, report } = await leasingMaster();
+  await report();
+  assert.deepEqual(await list(master, "/t/d13", {}, newClient()), ["/t/d13/f0"]);
+  assert.deepEqual(s3.asked, []);
+});
+
+for (const report of ["no", "a late", "another client's"])
+  test(`after ${report} report, such a directory gets its first listing from the store`, async () => {
+    const { master, ...walk } = await leasingMaster();
+    if (report === "a late") master.world.pass(WINDOW_TTL_MS + 1);
+    if (report !== "no") await walk.report(report === "a late" ? walker : newClient());
+    assert.deepEqual(s3.asked, []);
+    s3.objects.delete("t/d13/f0");
+    s3.put("t/d13/new", "x");
+    assert.deepEqual(await list(master, "/t/d13", {}, newClient()), ["/t/d13/new"]);
+  });
+
+test("a report hides no file that was unloaded since", async () => {
+  const { master, report } = await leasingMaster();
+  await master.fileSystem.remove(root, at("/t/d13/f0"), { ...REMOVE, isAlluxioOnly: true });
+  await report();
+  assert.deepEqual(await list(master, "/t/d13"), ["/t/d13/f0"]);
+});
+
+test("a listing that meets a lease ahead does not take that for its own", async () => {
+  const { master, leaseAhead } = await leasingMaster();
+  s3.put("t/d14/new", "x");
+  const [, found] = await Promise.all([leaseAhead("/t/d14"), list(master, "/t/d14", {}, root)]);
+  assert.deepEqual(found, ["/t/d14/f0", "/t/d14/new"]);
+});
+
+test("without a window, a lease ahead is refused, and asks no store", async () => {
+  const { leaseAhead } = await leasingMaster();
+  for (const call of [newClient(), { ...walker, syncIntervalMs: WINDOW_TTL_MS - 1 }])
+    assert.equal((await leaseAhead("/t/d14", call)).rights, undefined);
+  assert.deepEqual(s3.asked, []);
+});
+
+test("the lookup of a directory beside another one sends both its requests at once", async () => {
+  const { fileSystem } = createMaster(2, 1);
+  await fileSystem.getStatus(root, at("/t/d0"), STATUS);
+  const { promise, resolve } = deferred();
+  s3.gate = ({ method }) => {
+    if (method !== "HEAD") resolve();
+    return promise.then(() => null);
+  };
+  assert.equal((await fileSystem.getStatus(root, at("/t/d1"), STATUS)).isDirectory, true);
+});
+
+for (const [kind, lengthBytes, lookupCount] of [
+  ["small", 1, 20],
+  ["large", SMALL_FILE_BYTES + 1, 6],
+] as const)
+  test(`of 20 ${kind} files in a directory that was never listed, ${lookupCount} are looked up`, async () => {
+    const master = createMaster(0, 0);
+    for (const file of range(20)) s3.put(`t/f${file}`, "x".repeat(lengthBytes));
+    const call = { ...root, syncIntervalMs: 60_000 };
+    const directory = () => master.state.view.walk(at("/t")).inodes.at(-1) as DirectoryInode;
+    for (const file of range(20)) {
+      await master.fileSystem.getStatus(call, at(`/t/f${file}`), STATUS);
+      if (kind === "large" && file === 5) while (!directory().isListed) await yieldToEvents();
+    }
+    assert.equal(s3.asked.filter((one) => one.startsWith("HEAD t/f")).length, lookupCount);
+    assert.equal(directory().isListed, kind === "large");
   });

@@ -3,14 +3,15 @@
  *
  * A walk is a recursive call, or one client such as `find` that has just needed several listings
  * within one tree. It fetches a *window*: a bounded part of a flat listing, from the directory that
- * it enters. Windows stay in memory, and a directory is journaled only when the walk reaches it. So
- * listing ahead adds nothing to the namespace that nobody asked for.
+ * it enters. Windows stay in memory, and a directory is journaled only when the walk reaches it, or
+ * leases it a few steps earlier. It counts as listed only once the walk has reached it.
  *
  * A window is only a shortcut. A directory that it lacks, or for which it no longer holds
  * (observations.ts), is listed by itself.
  * @module
  */
 
+import { WALK_STEP_MS } from "../../../base/common/limits.ts";
 import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../base/common/path.ts";
 import type { Timer } from "../../../base/world/ports.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
@@ -28,10 +29,8 @@ export const WINDOW_TTL_MS = 10_000;
 const FETCH_MAX_MS = WINDOW_TTL_MS / 2;
 /** Windows of all walks together. Each takes a megabyte or two. */
 const WINDOWS_MAX = 32;
-/** Listings that are further apart are those of a person, who expects current answers. */
-export const STEP_MAX_MS = 1000;
-/** A detected walk lists so many directories singly for each window, which may be of no use. */
-const SINGLE_LISTINGS = 4;
+/** A detected walk enters so many directories before each window, which may be of no use. */
+const STEPS_PER_WINDOW = 4;
 const DETECTED_MAX = 64;
 
 /** Identifies a connection. Its windows serve no other, whose listing may follow a new file. */
@@ -43,8 +42,8 @@ export type TreeWalk = {
   readonly client: Client | null;
   /** False once the store has refused a window, or was too slow for one to be of use. */
   listsAhead: boolean;
-  /** Directories that were listed singly since the last window. */
-  singleCount: number;
+  /** Directories that it has entered since the last window. */
+  stepCount: number;
   /** Settles when the window that is being fetched is there. */
   fetching: Promise<unknown> | null;
   lastStepMs: number;
@@ -52,11 +51,16 @@ export type TreeWalk = {
 
 /** The walk of one recursive call. All its windows are newer than the call. */
 export function recursiveWalk(top: Path): TreeWalk {
-  return { top, client: null, listsAhead: true, singleCount: 0, fetching: null, lastStepMs: 0 };
+  return { top, client: null, listsAhead: true, stepCount: 0, fetching: null, lastStepMs: 0 };
 }
 
 /** All children of a directory, and when the store was asked. */
-export type Prefetched = { readonly children: readonly UfsStatus[]; readonly begunMs: number };
+export type Prefetched = {
+  readonly children: readonly UfsStatus[];
+  readonly begunMs: number;
+  /** For how much longer its window holds. */
+  readonly remainingMs: () => number;
+};
 
 type Window = {
   readonly walk: TreeWalk;
@@ -100,7 +104,7 @@ export class TreeWalks {
   #detect(client: Client, path: Path): TreeWalk {
     const nowMs = this.#nowMs();
     this.#detected = this.#detected
-      .filter(({ lastStepMs, fetching }) => fetching !== null || nowMs - lastStepMs <= STEP_MAX_MS)
+      .filter(({ lastStepMs, fetching }) => fetching !== null || nowMs - lastStepMs <= WALK_STEP_MS)
       .slice(-DETECTED_MAX);
     const known = this.#detected
       .filter((one) => one.client === client)
@@ -113,24 +117,46 @@ export class TreeWalks {
   }
 
   /** The children of a directory that a walk enters; null when it must be listed by itself. */
-  async enter(hint: WalkHint, { path, store }: StoreDirectory): Promise<Prefetched | null> {
-    const { listTree } = store;
-    if (hint === null || listTree === undefined) return null;
-    const walk = "detectFor" in hint ? this.#detect(hint.detectFor, path) : hint;
+  async enter(hint: WalkHint, directory: StoreDirectory): Promise<Prefetched | null> {
+    const walk = this.#walkOf(hint, directory);
+    if (walk === null) return null;
+    const window = await this.#windowFor(walk, directory);
+    if (window === null) return null;
+    const found = this.#childrenIn(window, directory);
+    window.tree.delete(pathInTree(directory.ufsPath));
+    if (window.tree.size === 0) this.#close(window);
+    return found;
+  }
+
+  /** The same for a client that leases ahead of its walk. The directory stays in its window. */
+  async peek(hint: WalkHint, directory: StoreDirectory, mayFetch: boolean) {
+    const walk = this.#walkOf(hint, directory);
+    if (walk === null) return null;
+    const window = mayFetch
+      ? await this.#windowFor(walk, directory)
+      : this.#windowWith(walk, directory.path);
+    return window && this.#childrenIn(window, directory);
+  }
+
+  #walkOf(hint: WalkHint, { path, store }: StoreDirectory): TreeWalk | null {
+    if (hint === null || store.listTree === undefined) return null;
+    return "detectFor" in hint ? this.#detect(hint.detectFor, path) : hint;
+  }
+
+  /** Counts a step, and fetches a window for it if the walk has earned one. */
+  async #windowFor(walk: TreeWalk, { path, store }: StoreDirectory): Promise<Window | null> {
     while (walk.fetching !== null && this.#windowWith(walk, path) === null) await walk.fetching;
-    if (this.#windowWith(walk, path) === null) {
-      if (!walk.listsAhead) return null;
-      walk.singleCount += 1;
-      if (walk.client !== null && walk.singleCount <= SINGLE_LISTINGS) return null;
-      walk.singleCount = 0;
-      const fetched = this.#fetch(walk, path, listTree).finally(() => {
-        walk.fetching = null;
-        walk.lastStepMs = this.#nowMs();
-      });
-      walk.fetching = Promise.allSettled([fetched]);
-      await fetched;
-    }
-    return this.#take(walk, path);
+    const known = this.#windowWith(walk, path);
+    const isEarned = ++walk.stepCount > STEPS_PER_WINDOW || walk.client === null;
+    if (known !== null || !isEarned || !walk.listsAhead || !store.listTree) return known;
+    walk.stepCount = 0;
+    const fetched = this.#fetch(walk, path, store.listTree).finally(() => {
+      walk.fetching = null;
+      walk.lastStepMs = this.#nowMs();
+    });
+    walk.fetching = Promise.allSettled([fetched]);
+    await fetched;
+    return this.#windowWith(walk, path);
   }
 
   #nowMs(): number {
@@ -149,16 +175,13 @@ export class TreeWalks {
     return [...this.#windows].findLast(hasIt) ?? null;
   }
 
-  #take(walk: TreeWalk, path: Path): Prefetched | null {
-    const window = this.#windowWith(walk, path);
-    if (window === null) return null;
+  #childrenIn(window: Window, { ufsPath }: StoreDirectory): Prefetched | null {
     const { tree, observation } = window;
-    const { ufsPath } = this.#resolve(path);
     const children = tree.get(pathInTree(ufsPath)) ?? null;
-    tree.delete(pathInTree(ufsPath));
-    if (tree.size === 0) this.#close(window);
-    if (children === null || !observation.holdsIn(ufsPath)) return null;
-    return { children, begunMs: observation.begunMs };
+    const { begunMs } = observation;
+    const holds = () => this.#windows.has(window) && observation.holdsIn(ufsPath);
+    const remainingMs = () => (holds() ? begunMs + WINDOW_TTL_MS - this.#nowMs() : 0);
+    return children !== null && holds() ? { children, begunMs, remainingMs } : null;
   }
 
   async #fetch(walk: TreeWalk, path: Path, listTree: ListTree): Promise<void> {

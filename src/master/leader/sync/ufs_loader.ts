@@ -27,7 +27,7 @@ import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, type StoreKnowledge } from "./store_knowledge.ts";
 import { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
-import { type TreeWalk, type WalkHint, WINDOW_TTL_MS } from "./tree_walks.ts";
+import { type Prefetched, type TreeWalk, type WalkHint, WINDOW_TTL_MS } from "./tree_walks.ts";
 import { ATTEMPTS_MAX, changesTooFast } from "./ufs_facts.ts";
 
 /**
@@ -277,6 +277,20 @@ export class UfsLoader {
   /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
   follow(directoryId: InodeId, freshness: Freshness): Prepared {
     return asStoreWait(freshness, this.#list(directoryId, freshness, true));
+  }
+
+  /** See `StoreQueries.loadFromWindow`. A store that fails has no window. */
+  async loadFromWindow({ inode, path }: Listed, freshness: Freshness, isReached: boolean) {
+    if (inode.kind !== "directory" || !(inode.isListed || isUnknown(inode))) return null;
+    const sinceMs = this.#sinceMs(path, freshness);
+    const isOwn = this.#known.isOwn(inode, sinceMs) && this.#cachesAbsence(path);
+    if (isOwn || this.#isStaging(path, freshness)) return null;
+    const query = { sinceMs, walk: this.#walkAt(path, freshness) };
+    const loaded: { window: Prefetched | null } = { window: null };
+    await this.#orCached(path, freshness, async () => {
+      loaded.window = await this.#queries.loadFromWindow(inode.id, query, isReached);
+    });
+    return loaded.window;
   }
 
   /**

@@ -14,6 +14,7 @@ import { list } from "../front_ends/client.ts";
 import type { RecoveringMount } from "../front_ends/mount_process.ts";
 import { libraryHost, mountHost, type Reader, s3Reader } from "./hosts.ts";
 import { Timelines } from "./timelines.ts";
+import { walkTree } from "./walk.ts";
 import { type Context, outcomeOf, type Steps, type Workload, withFault } from "./workload.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f", "g"];
@@ -80,6 +81,8 @@ export class Freshness implements Workload {
 
   async finish(): Promise<void> {
     for (const directory of this.#directories) await this.#sync(directory);
+    const walker = mountHost(this.#context.dice.pick(this.#mounts).kernel);
+    await walkTree(this.#context, walker, libraryHost(this.#files));
   }
 
   #anyReader(): Named {
