@@ -26,9 +26,9 @@ import { readWholeBlock } from "./whole_block.ts";
 
 /**
  * Files of a mount persisted at a time. Each holds a buffer of up to 8 MiB. The master's scheduler
- * asks for fewer.
+ * asks for eight, or for 32 small ones.
  */
-const RUNNING_MAX = 32;
+const RUNNING_MAX = 48;
 const MODE_DEFAULT = 0o644;
 
 export type PersistDeps = WholeBlockDeps & {

@@ -20,6 +20,7 @@ import type { FileInode } from "../../model/inode.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
+import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
@@ -35,6 +36,8 @@ import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
 const UNANSWERED_MAX = 10_000;
 /** Rows read at once: few at first, since the scheduler often needs only one. */
 const PAGE = { min: 8, max: 256 };
+
+const SMALL_OBJECT_BYTES = 256 * 1024;
 
 const MOVING = new Set<Command["kind"]>(["rename", "renameToPersist", "remove", "removeUnchecked"]);
 
@@ -120,6 +123,9 @@ export class JournaledPersistQueue implements PersistQueue {
       group,
       mode,
       mountId: BigInt(mount.mountId),
+      isSmallObject:
+        queued.lengthBytes <= SMALL_OBJECT_BYTES &&
+        storeIfUsable(this.#parts.ufs, ufsPath)?.capabilities.objects !== undefined,
     };
     const special = file.extras?.special;
     const link = special?.kind === "symlink" && { content: encodeLinkFile(special.target) };

@@ -221,6 +221,30 @@ test("with blocks on several workers, the one with most of the file writes it", 
   assert.deepEqual(scene.kinds, ["filePersisted", "filePersisted"]);
 });
 
+for (const [isSmallObject, concurrencyMax, count] of [
+  [true, 64, 8],
+  [false, 64, 2],
+  [true, 4, 4],
+] as const)
+  test(`two slots take ${count} ${isSmallObject ? "small" : "large"} files, of at most ${concurrencyMax}`, async () => {
+    const scene = new Scene({ concurrencyMax, perWorkerMax: 2 });
+    for (let n = 1; n <= 20; n++) {
+      const task = { ...scene.add(n), isSmallObject };
+      scene.queue.tasks.set(task.fileId, task);
+      scene.blocks.hold("w-a", task);
+    }
+    scene.scheduler.start();
+    await scene.time.pass(POLL_MS);
+    assert.equal(scene.scheduler.runningCount, count);
+    for (const call of scene.control.calls) call.fail(new RockpoolError("UNAVAILABLE", "Away"));
+    await scene.time.pass(2 * POLL_MS);
+    assert.equal(
+      scene.scheduler.runningCount,
+      2,
+      "a store that may be away gets one for each slot",
+    );
+  });
+
 test("only as many tasks are read as can start", async () => {
   const scene = new Scene({ perWorkerMax: 2 });
   const tasks = Array.from({ length: 100 }, (_, index) => scene.add(index + 1));

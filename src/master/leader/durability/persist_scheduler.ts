@@ -92,14 +92,21 @@ export type PersistEvent =
 
 export type PersistSchedulerOptions = {
   /**
-   * Maximum number of files that are written at the same time: in total, and by one worker. Stores
-   * that may be away have as many again together.
+   * Maximum number of files that are written at the same time. Stores that may be away have as many
+   * again together, and as many slots.
    */
   readonly concurrencyMax: number;
+  /** The slots of one worker. Each takes a file, or a few small objects. */
   readonly perWorkerMax: number;
   /** How often the queue is read when nothing else triggers it. */
   readonly pollMs: number;
 };
+
+/**
+ * With eight slots, these take half of a worker's connections to a bucket. Workers of 0.6.0 refuse
+ * more.
+ */
+const SMALL_OBJECTS_PER_SLOT = 4;
 
 const RETRY = { minMs: 1000, maxMs: 3_600_000 };
 /** Files examined in one scan; limits how long the event loop is blocked. */
@@ -132,6 +139,8 @@ const NOT_RENAMED = new RockpoolError(
 type Running = {
   readonly workerId: WorkerId;
   readonly task: PersistTask;
+  /** The part of a slot that it takes. */
+  readonly share: number;
   readonly startedMs: number;
   readonly abort: AbortController;
   readonly obsolete: AbortController;
@@ -311,7 +320,7 @@ export class PersistScheduler {
         continue;
       }
       const state = this.#stateOf(task.mountId);
-      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
+      if (free[state] > 0) free[state] -= this.#start(task, live);
     }
     return failed;
   }
@@ -385,7 +394,7 @@ export class PersistScheduler {
       if (!this.#isDue(fileId) || isDeferred || free[state] <= 0) continue;
       left -= READ_COST;
       const task = read();
-      if (task !== null && this.#start(task, live)) free[state] -= 1;
+      if (task !== null) free[state] -= this.#start(task, live);
     }
     return true;
   }
@@ -398,8 +407,17 @@ export class PersistScheduler {
     const { concurrencyMax, perWorkerMax } = this.#parts.options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
-    for (const { task } of this.#running.values()) free[this.#stateOf(task.mountId)] -= 1;
+    for (const { task, share } of this.#running.values())
+      free[this.#stateOf(task.mountId)] -= share;
     return free;
+  }
+
+  /** A store that may be away is not given more files, since each reserves its path. */
+  #shareOf({ isSmallObject, mountId }: PersistTask, workerCount: number): number {
+    if (isSmallObject !== true || this.#stateOf(mountId) === "away") return 1;
+    const { concurrencyMax, perWorkerMax } = this.#parts.options;
+    const filesPerSlot = concurrencyMax / (perWorkerMax * workerCount);
+    return 1 / Math.max(1, Math.min(SMALL_OBJECTS_PER_SLOT, filesPerSlot));
   }
 
   #noteSilentStores(): void {
@@ -477,14 +495,15 @@ export class PersistScheduler {
     return retry === undefined || retry.dueMs <= this.#parts.world.clock.monotonicMs();
   }
 
-  /** @returns false when no worker can write the file now */
-  #start(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): boolean {
+  /** @returns the part of a slot that it takes; 0 when no worker can write the file now */
+  #start(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): number {
     const workerId = this.#pickWorker(task, live);
     const address = workerId === null ? undefined : live.get(workerId);
-    if (workerId === null || address === undefined) return false;
+    if (workerId === null || address === undefined) return 0;
     const running: Running = {
       workerId,
       task,
+      share: this.#shareOf(task, live.size),
       obsolete: new AbortController(),
       startedMs: this.#parts.world.clock.monotonicMs(),
       abort: new AbortController(),
@@ -493,7 +512,7 @@ export class PersistScheduler {
     this.#running.set(task.fileId, running);
     // Rejects only on a bug, which must end the process.
     void this.#run(address, running, this.#leadership.signal);
-    return true;
+    return running.share;
   }
 
   /** How many bytes of a file each live worker has; null when no worker has one of its blocks. */
@@ -532,12 +551,12 @@ export class PersistScheduler {
     return best === null ? null : best.id;
   }
 
-  /** Files that each worker writes to stores in this state. */
+  /** Slots in which each worker writes to stores in this state. */
   #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
     const taken = new Map<WorkerId, number>();
-    for (const { workerId, task, isWriting } of this.#running.values())
+    for (const { workerId, task, share, isWriting } of this.#running.values())
       if (isWriting && this.#stateOf(task.mountId) === state)
-        taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
+        taken.set(workerId, (taken.get(workerId) ?? 0) + share);
     return taken;
   }
 
@@ -553,8 +572,11 @@ export class PersistScheduler {
     const held = result.staged?.kind === "held" ? result.staged : null;
     running.isWriting = held !== null;
     if (held === null) return result;
-    const put: Put = (...order) =>
-      this.#puts.join(this.#reach.watch(running, held.put(...order)), mayWait);
+    const put: Put = async (...order) => {
+      const etag = await this.#puts.join(this.#reach.watch(running, held.put(...order)), mayWait);
+      held.release(); // so the worker has forgotten it before it gets the next file of this slot
+      return etag;
+    };
     return { ...result, staged: { ...held, put } };
   }
 

@@ -37,6 +37,8 @@ export type PersistTask = {
   readonly group: string;
   readonly mode: number;
   readonly mountId: bigint;
+  /** Its upload is one short request, which mostly waits for the store. */
+  readonly isSmallObject?: boolean;
 };
 
 /** A worker's answer to a task. */
