@@ -330,7 +330,10 @@ async function open(
     workerId: () => sync?.workerId ?? null,
     mayHoldOnlyReplicas: () => store.mayHoldOnlyReplicas,
   });
-  const committer = new Committer(store, leader, onEvent, () => drain.checkCommit());
+  const committer = new Committer(store, leader, onEvent, {
+    checkCommit: () => drain.checkCommit(),
+    ledId: () => (sync?.isLed ? sync.workerId : null),
+  });
   const storeFiles = new StoreFiles(mounts, leaderCalls);
   store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
   const access = drain.guard(

@@ -1,5 +1,5 @@
 /**
- * What reads and loads of many small files cost the leader, where workers check permissions.
+ * What reads, loads and writes of many small files cost the leader, where workers check permissions.
  * @module
  */
 import assert from "node:assert/strict";
@@ -15,6 +15,7 @@ import { LocalCluster } from "./local_cluster.ts";
 const COUNT = 200;
 const CALLS =
   /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|CommitBlock|Check|GetGrantKey|LeaseDirectory)".* (\d+)$/gm;
+const COMMITS = /^Rockpool_Calls\{method="CommitBlock".* (\d+)$/gm;
 
 let cluster: LocalCluster;
 let admin: FileSystem;
@@ -46,9 +47,9 @@ async function read(file: FileStatus): Promise<void> {
   assert.equal(Buffer.from(await ann.openKnown(file).readAt(0, 9)).toString(), file.name);
 }
 
-async function callCount(): Promise<number> {
+async function callCount(calls = CALLS): Promise<number> {
   const url = `http://localhost:${cluster.node("master", 1).webPort}/metrics/prometheus/`;
-  const counts = (await (await fetch(url)).text()).matchAll(CALLS);
+  const counts = (await (await fetch(url)).text()).matchAll(calls);
   return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
@@ -125,4 +126,19 @@ test("beside a producer in a directory of 10,000, a reader makes one call for 20
   }
   t.diagnostic(`${calls} calls`);
   assert.ok(calls <= readCount / 20, `${calls} calls`);
+});
+
+test("small files take no call from their worker, and survive its kill before they are stored", async () => {
+  const paths = Array.from({ length: COUNT }, (_, name) => `/written/${name}`);
+  await admin.createDirectory("/written");
+  const before = await callCount(COMMITS);
+  for (const path of paths)
+    await admin.writeFile(path, path, { writeType: "ASYNC_THROUGH", persistWaitMs: -1 });
+  assert.equal(await callCount(COMMITS), before);
+  const { blocks } = await admin.getStatus(`/written/${COUNT - 1}`);
+  assert.equal(blocks[0]?.locations.length, 1);
+  cluster.kill("worker", 1, "SIGKILL");
+  await cluster.startProcess("worker", 1);
+  await cluster.untilHealthy();
+  for (const path of paths) assert.equal(Buffer.from(await admin.readFile(path)).toString(), path);
 });

@@ -51,6 +51,12 @@ export class CopiedWrite {
     return first?.address ?? null;
   }
 
+  /** That worker's id, if it has left its report of the block to the client. */
+  get lastBlockWorkerId(): bigint | null {
+    const [first] = this.#copies.keys();
+    return first?.lastBlockWorkerId ?? null;
+  }
+
   write(chunk: Chunk): Promise<void> {
     this.#lengthBytes += chunk.lengthBytes;
     return this.#each((copy) => copy.write(chunk));

@@ -91,6 +91,7 @@ export class FileWriter {
   readonly #finishesAtOnce: boolean;
   #blockId = 0n;
   #lastBlock: WrittenBlock | null = null;
+  #lastBlockWorkerId: bigint | null = null;
   #sealed: Promise<void> | null = null;
   readonly #isUnnamed: boolean;
   readonly #encryption: ServerEncryption | undefined;
@@ -313,7 +314,7 @@ export class FileWriter {
       persistWaitMs,
       contentHash: this.#ufs?.contentHash ?? "",
       lastBlock: this.#lastBlock,
-      lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? null,
+      lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? this.#lastBlockWorkerId,
       writtenBytes: this.#lengthBytes,
       revision: this.#revision,
       publication,
@@ -402,6 +403,7 @@ export class FileWriter {
       spaceBytes: this.#file.blockSizeBytes,
       isPinned: this.#writeType === "ASYNC_THROUGH",
       mayOverflow: this.#mayOverflow,
+      namesWorker: this.#copyCount === 1,
     });
   }
 
@@ -446,7 +448,8 @@ export class FileWriter {
     const block = this.#block;
     await this.#commitBlock(this.#finishesAtOnce);
     await this.#commit?.done;
-    if (block !== null && this.#finishesAtOnce)
-      this.#lastBlock = { id: this.#blockId, lengthBytes: block.lengthBytes };
+    if (block === null || !this.#finishesAtOnce) return;
+    this.#lastBlock = { id: this.#blockId, lengthBytes: block.lengthBytes };
+    this.#lastBlockWorkerId = block.lastBlockWorkerId;
   }
 }

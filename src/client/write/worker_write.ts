@@ -121,7 +121,7 @@ export class WorkerWrite {
     return this.#contentHash;
   }
 
-  /** The worker, if it has also stored the last block of the file for the under store. */
+  /** The worker, if it has the file's last block and has not told the leader. */
   get lastBlockWorkerId(): bigint | null {
     return this.#lastBlockWorkerId;
   }
@@ -471,6 +471,8 @@ export function blockCommand(
     readonly spaceBytes: number;
     readonly isPinned: boolean;
     readonly mayOverflow: boolean;
+    /** The file's completion passes `lastBlockWorkerId` on. It has room for one. */
+    readonly namesWorker?: boolean;
   },
 ): WriteRequestCommandInit {
   return {
@@ -478,6 +480,7 @@ export function blockCommand(
     id: blockId,
     tier: 0,
     pinOnCreate: options.isPinned,
+    namesWorker: options.namesWorker,
     spaceToReserve: Math.min(options.spaceBytes, 64 * CHUNK_BYTES),
   };
 }

@@ -369,6 +369,9 @@ function creations(ports: MasterServicePorts) {
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
       const asked = await writerCallOf(ports, context, options?.commonOptions);
       const call = finish.place?.isOverwrite === true ? await whileAwaited(asked, context) : asked;
+      // First, since this may be the only copy, which readers and uploads need at once.
+      if (options?.lastBlockWorkerId !== undefined && finish.lastBlock !== undefined)
+        blocks.noteCopy(workerIdFromWire(options.lastBlockWorkerId), finish.lastBlock.blockId);
       const info = await fileSystem.completeFile(call, pathOf(path), {
         ufsLengthBytes:
           options?.ufsLength === undefined
@@ -379,16 +382,7 @@ function creations(ports: MasterServicePorts) {
         contentHash: options?.contentHash ?? "",
         ...finish,
       });
-      if (options?.lastBlockWorkerId !== undefined && finish.lastBlock !== undefined)
-        blocks.noteCopy(workerIdFromWire(options.lastBlockWorkerId), finish.lastBlock.blockId);
-      if (info === undefined) return {};
-      // The last block's location may have become known just now.
-      const located = info.blocks.map((block) =>
-        block.locations.length > 0
-          ? block
-          : { ...block, locations: blocks.locationsOf(block.blockId) },
-      );
-      return { fileInfo: fileInfoToWire({ ...info, blocks: located }) };
+      return info === undefined ? {} : { fileInfo: fileInfoToWire(info) };
     }),
   ];
 }

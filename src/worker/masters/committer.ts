@@ -15,22 +15,28 @@ const IN_DOUBT_MAX = 10_000;
 const isRefusal = (error: unknown) =>
   isRockpoolError(error, "INVALID_ARGUMENT") || isRockpoolError(error, "NOT_FOUND");
 
+type Standing = {
+  /** Throws when a written block must not be acknowledged any more. */
+  readonly checkCommit: () => void;
+  /** This worker's id; null unless a leader has answered it lately. */
+  readonly ledId: () => bigint | null;
+};
+
 export class Committer {
   readonly #store: BlockStore;
   readonly #leader: LeaderPort;
   readonly #onEvent: (event: DataEvent) => void;
   /** Blocks whose commit got no answer. */
   readonly #inDoubt = new BoundedMap<BlockId, true>(IN_DOUBT_MAX);
-  readonly #checkCommit: () => void;
+  readonly #standing: Standing;
 
-  /** @param checkCommit throws when a written block must not be acknowledged any more */
   constructor(
     store: BlockStore,
     leader: LeaderPort,
     onEvent: (event: DataEvent) => void,
-    checkCommit = () => {},
+    standing: Standing,
   ) {
-    this.#checkCommit = checkCommit;
+    this.#standing = standing;
     this.#store = store;
     this.#leader = leader;
     this.#onEvent = onEvent;
@@ -58,7 +64,7 @@ export class Committer {
     let isWanted = true;
     try {
       await this.#leader.commitBlock(blockId, lengthBytes, isWithFile);
-      this.#checkCommit();
+      this.#standing.checkCommit();
       // A master may have had it removed before it knew the block, or the disk may have failed.
       if (!this.#store.has(blockId))
         throw new RockpoolError(
@@ -76,6 +82,18 @@ export class Committer {
       hold?.release();
       if (!isWanted) await this.#store.remove(blockId);
     }
+  }
+
+  /**
+   * Leaves the report of a file's last block to its client, which saves a call. A worker that may
+   * be cut off from the leader makes it itself, so that the client turns to another one if it is.
+   * @returns the id by which the client names this worker
+   */
+  async commitThroughClient(blockId: BlockId, lengthBytes: number): Promise<bigint | undefined> {
+    const workerId = this.#standing.ledId();
+    if (workerId === null) await this.commitWritten(blockId, lengthBytes, true);
+    else this.#standing.checkCommit();
+    return workerId ?? undefined;
   }
 
   /**

@@ -6,7 +6,7 @@
  *       <block id>          the block's bytes exactly as written: client processes read this file themselves
  *       checksums/<id>      its side file (page_checksums.ts)
  *       partial/<id>        some pages of a block; its side file is a page table (partial_files.ts)
- *       packs/              small blocks of under stores, many in a file (packs/pack_index.ts)
+ *       packs/              small blocks, many in a file (packs/pack_index.ts)
  *       temp/               blocks and side files being written; emptied at start-up
  *       spare/              files of freed blocks, to be written over: their pages are warm; emptied at start-up
  *       adopted/            marks of Alluxio's blocks without checksums (adopted_files.ts)
@@ -29,6 +29,7 @@ import { type BlockId, isPartialId } from "../../base/common/ids.ts";
 import { AdoptedFiles } from "./adopted_files.ts";
 import { sortedIds } from "./block_names.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
+import type { Pack } from "./packs/pack.ts";
 import { Packs } from "./packs/packs.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import {
@@ -287,14 +288,30 @@ export class BlockDirectory {
    * which neither Rockpool nor Alluxio ever empties. @returns its new path
    */
   async setAside(id: BlockId): Promise<string> {
+    const path = await this.#asidePath(id);
+    await this.#disk.rename(this.dataPath(id), path);
+    await this.#disk.remove(this.#sidePath(id));
+    await this.#adopted.forget(id);
+    return path;
+  }
+
+  /** The same for a block in a pack, which it leaves even if its bytes cannot be read. */
+  async setPackedAside(id: BlockId, pack: Pack): Promise<string> {
+    try {
+      const [bytes, path] = [await pack.bytesOf(id), await this.#asidePath(id)];
+      await this.#disk.writeAll(path, bytes, true);
+      return path;
+    } finally {
+      await pack.remove(id);
+    }
+  }
+
+  async #asidePath(id: BlockId): Promise<string> {
     const folder = join(dirname(this.root), `${basename(this.root)}.set-aside`);
     await this.#disk.makeDirectory(folder, 0o700);
     let path = join(folder, id.toString());
     for (let n = 1; (await this.#disk.lengthOf(path)) !== null; n++)
       path = join(folder, `${id}-${n}`);
-    await this.#disk.rename(this.dataPath(id), path);
-    await this.#disk.remove(this.#sidePath(id));
-    await this.#adopted.forget(id);
     return path;
   }
 

@@ -172,9 +172,9 @@ export class BlockMover {
     const { tiers, directories, removals, onMoved } = this.#parts;
     const { id, lengthBytes, directory: from } = entry;
     const target = directories.at(to);
-    const isPacked = directories.packOf(entry) !== null;
+    const staysPacked = directories.packOf(entry) !== null && !directories.isPackedOnlyCopy(entry);
     const write = (reader: BlockReader) =>
-      isPacked ? this.#writePacked(reader, target) : this.#writeFile(reader, target, true);
+      staysPacked ? this.#writePacked(reader, target) : this.#writeFile(reader, target, true);
     if (!(await this.#copy(entry, write))) return false;
     // The old files must not go for a directory that has failed meanwhile.
     const isWanted = () => entry.isListed && !tiers.quotas.isClosed(to);

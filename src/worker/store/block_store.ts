@@ -114,6 +114,7 @@ export class BlockStore {
       directories,
       quotas: tiers.quotas,
       lose: (index, error) => this.#lose(index, error),
+      emptyPacks: (index) => this.#emptyPacks(index),
       relist: (index) => this.recovery.relist(index),
       mayUse: (id, index) => this.#reservations.mayUse(id, index),
     });
@@ -271,6 +272,15 @@ export class BlockStore {
     await this.#trim(entry.directory);
   }
 
+  async #emptyPacks(directory: number): Promise<void> {
+    for (const entry of [...this.#tiers.entries()]) {
+      const isThere = () => entry.directory === directory && this.#packed(entry.id) === entry;
+      if (!isThere()) continue;
+      if (!(await this.isStored(entry))) await this.#unpack(entry.id);
+      else if (isThere()) await this.#unlist(entry);
+    }
+  }
+
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */
   lostDirectories(): ReadonlyMap<string, readonly string[]> {
     return this.#directories.lost();
@@ -289,7 +299,7 @@ export class BlockStore {
     for (const listener of this.#listeners) listener({ kind, blockId });
   }
 
-  /** Readers find a packed block by its owner, so the masters need not learn of it at once. */
+  /** Readers find a stored, packed block by its owner, so the masters can learn of it later. */
   #tellOfCaching(kind: "added" | "removed", entry: BlockEntry): void {
     const blockId = entry.id;
     if (this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
@@ -387,9 +397,15 @@ export class BlockStore {
 
   // --- Reading
 
-  /** Opens a block for verified reads. Null when it is not here. */
-  async openReader(blockId: BlockId): Promise<BlockReader | null> {
-    return isPartialId(blockId) ? null : this.#openEntry(blockId);
+  /**
+   * Opens a block for verified reads. Null when it is not here.
+   * @param hasOtherSource then a start-up's listing of the packs is not awaited
+   */
+  async openReader(blockId: BlockId, hasOtherSource = false): Promise<BlockReader | null> {
+    if (isPartialId(blockId)) return null;
+    if (hasOtherSource || this.recovery.isListed) return this.#openEntry(blockId);
+    const reader = await this.#openEntry(blockId);
+    return reader ?? this.recovery.listed.then(() => this.#openEntry(blockId));
   }
 
   async #openEntry(blockId: BlockId): Promise<BlockReader | null> {
@@ -493,7 +509,9 @@ export class BlockStore {
     this.#tiers.use(entry);
     entry.uses--; // the read that follows is the use
     try {
-      const unpack = () => this.#mover.unpack(entry, this.#deps.options.isSynced);
+      // A power cut must not take an only copy that has long been on the device.
+      const isOnlyCopy = this.#directories.isPackedOnlyCopy(entry);
+      const unpack = () => this.#mover.unpack(entry, this.#deps.options.isSynced || isOnlyCopy);
       const beside = this.#reservations.beside(entry);
       const isUnpacked = await this.#reservations.fit(beside, entry.lengthBytes, unpack);
       await this.#trim(entry.directory);
@@ -605,24 +623,29 @@ export class BlockStore {
     return true;
   }
 
-  /** Packs a small block that is being written through. Throws like `createWriter`. */
-  async cacheSmall(
+  /**
+   * Packs a client's small block. A pinned one is the only copy, and any other is being written
+   * through. Throws like `createWriter`.
+   */
+  async writeSmall(
     blockId: BlockId,
     payload: Payload,
-    options: Pick<WriterOptions, "place" | "waitSignal" | "waitMaxMs">,
+    options: Pick<WriterOptions, "isPinned" | "place" | "waitSignal" | "waitMaxMs">,
   ): Promise<void> {
     invariant(isPackable(payload.length), "a small block fits into a pack");
     invariant(this.recovery.isListed, "a pack is recovered before it is written");
-    const room = { reserveBytes: payload.length, isPinned: false, ...options };
+    const room = { reserveBytes: payload.length, ...options };
     await this.#cachePacked(await this.#reserve(blockId, room), payload);
   }
 
   async #cachePacked(reservation: Reservation, payload: Payload): Promise<void> {
-    const { blockId, directory } = reservation;
+    const { blockId, directory, isPinned } = reservation;
     const files = this.#directoryOf(directory);
     const pack = files.packs.forLength(payload.length);
     try {
-      await this.#reservations.fit(reservation, payload.length, () => pack.add(blockId, payload));
+      await this.#reservations.fit(reservation, payload.length, () =>
+        pack.add(blockId, payload, isPinned),
+      );
     } catch (error) {
       this.#reservations.cancel(reservation);
       throw error;
@@ -712,7 +735,8 @@ export class BlockStore {
   #commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     if (!reservation.isInUfs) this.#room.noteChange();
     const entry = this.#reservations.commit(reservation, lengthBytes);
-    this.#tellOfCaching("added", entry);
+    if (reservation.isPinned) this.#tell("added", entry.id);
+    else this.#tellOfCaching("added", entry);
     this.#nudge();
     return entry;
   }
@@ -836,26 +860,27 @@ export class BlockStore {
     if (!entry.isListed) return;
     this.#tiers.remove(entry);
     this.#tell("removed", entry.id);
-    await this.#removals.run([entry], async () => {
-      const directory = this.#directoryOf(entry.directory);
-      if (isPartialId(entry.id) || directory.packs.find(entry) !== null) {
-        this.#deps.onEvent({
-          kind: "blockFileDropped",
-          path: directory.pathOf(entry),
-          reason,
-        });
-        return directory.retire(entry.id, entry.lengthBytes, false);
-      }
-      // The quarantine keeps only the newest blocks. What may be the only copy is never deleted.
-      const [state] = await this.#deps.files.ask([entry.id]);
-      const path = await (state === "safe"
-        ? directory.quarantine(entry.id)
-        : directory.setAside(entry.id));
-      this.#deps.onEvent({ kind: "blockQuarantined", blockId: entry.id, path, reason });
-    });
+    await this.#removals.run([entry], () => this.#removeDamaged(entry, reason));
     // The reader that found the damage still uses the entry. Its room is given back when the last
     // user leaves.
     invariant(entry.users > 0, "a block is quarantined by one of its readers");
+  }
+
+  /** The quarantine keeps only the newest blocks. What may be the only copy is never deleted. */
+  async #removeDamaged(entry: BlockEntry, reason: string): Promise<void> {
+    const { id, lengthBytes } = entry;
+    const { files, onEvent } = this.#deps;
+    const directory = this.#directoryOf(entry.directory);
+    const pack = directory.packs.find(entry);
+    const isCopy = isPartialId(id) || (pack !== null && !this.#directories.isPackedOnlyCopy(entry));
+    const isSafe = isCopy || (await files.ask([id]))[0] === "safe";
+    if (isCopy || (isSafe && pack !== null)) {
+      onEvent({ kind: "blockFileDropped", path: directory.pathOf(entry), reason });
+      return directory.retire(id, lengthBytes, false);
+    }
+    const setAside = () => (pack ? directory.setPackedAside(id, pack) : directory.setAside(id));
+    const path = await (isSafe ? directory.quarantine(id) : setAside());
+    onEvent({ kind: "blockQuarantined", blockId: id, path, reason });
   }
 
   /** Quarantines a block that has no reader. */

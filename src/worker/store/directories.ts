@@ -104,6 +104,11 @@ export class Directories {
     return this.at(entry.directory).packs.find(entry);
   }
 
+  /** Whether a block is in a pack, and perhaps in no under store. */
+  isPackedOnlyCopy(entry: BlockEntry): boolean {
+    return !entry.isExpendable && this.packOf(entry)?.isWritten === true;
+  }
+
   /** Opens a packed block, which takes no I/O. Null for any other. */
   openPacked(entry: BlockEntry): OpenBlock | null {
     const open = this.packOf(entry)?.open(entry.id);
@@ -156,12 +161,18 @@ export class Directories {
   }
 
   /** Whether a block in a failing directory can still be read, as far as its side file tells. */
-  async isReadable({ id, directory, lengthBytes }: BlockEntry): Promise<boolean> {
+  async isReadable(entry: BlockEntry): Promise<boolean> {
+    const { id, directory, lengthBytes } = entry;
+    if (this.isPackedOnlyCopy(entry)) return true; // its checksums are in memory, its file is open
     return (await this.at(directory).wholeLengthOf(id)) === lengthBytes;
   }
 
-  /** Whether the system says that a block's file does not exist. */
+  /**
+   * Whether the system says that a block's file does not exist. An only copy in a deleted pack can
+   * still be read, and is saved when its directory is restored (directory_health.ts).
+   */
   async isGone(entry: BlockEntry): Promise<boolean> {
+    if (this.isPackedOnlyCopy(entry)) return false;
     return (await this.at(entry.directory).hasFileOf(entry).catch(unlessOfDisk)) === false;
   }
 

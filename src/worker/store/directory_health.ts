@@ -33,6 +33,8 @@ type Parts = Pick<BlockStoreDeps, "reclaim"> & {
   readonly disk: Disk;
   readonly timers: Timers;
   readonly lose: (directory: number, error: RockpoolError) => Promise<void>;
+  /** Takes the blocks that a lost directory has kept out of its packs. */
+  readonly emptyPacks: (directory: number) => Promise<void>;
   /** Lists the blocks of a lost directory again. */
   readonly relist: (directory: number) => Promise<void>;
   /** See `Reservations.mayUse`. */
@@ -140,7 +142,9 @@ export class DirectoryHealth {
   async #checkOpen(directory: number): Promise<void> {
     const { directories, lose } = this.#parts;
     const wasEmptied = this.#emptied.delete(directory);
-    if (await directories.at(directory).hasFolders()) return this.#checkSpace(directory);
+    const files = directories.at(directory);
+    const isWhole = (await files.hasFolders()) && !(await files.packs.areDeleted());
+    if (isWhole) return this.#checkSpace(directory);
     if (wasEmptied) await lose(directory, new RockpoolError("NOT_FOUND", "Its folders are gone"));
     else this.#emptied.add(directory);
   }
@@ -159,11 +163,12 @@ export class DirectoryHealth {
   }
 
   async #restore(directory: number): Promise<void> {
-    const { directories, quotas, reclaim, relist, onEvent } = this.#parts;
+    const { directories, quotas, reclaim, emptyPacks, relist, onEvent } = this.#parts;
     if (!(await directories.isOnItsDevice(directory))) return;
     const files = directories.at(directory);
     await files.requireWritable();
     reclaim?.(files.root);
+    await emptyPacks(directory);
     await files.restore();
     await relist(directory);
     if (this.#isClosed) return;

@@ -14,7 +14,7 @@ export async function openMetered(
   blockId: BlockId,
   onRead: (lengthBytes: number) => void,
 ): Promise<MeteredBlock | null> {
-  const reader = await store.openReader(blockId);
+  const reader = await store.openReader(blockId, true);
   if (reader === null) return null;
   let readBytes = 0;
   return {

@@ -7,7 +7,8 @@
  *
  * Invariant: a block is inspected before it is read or moved. A reader does not wait for either
  * phase, but has its block inspected at once; a packed one that is not listed yet is read from its
- * under store. Nothing is saved at a stop, so a start after kill -9 is the same as any other.
+ * under store, or else awaited. Nothing is saved at a stop, so a start after kill -9 is the same as
+ * any other.
  * @module
  */
 
@@ -211,9 +212,9 @@ export class Recovery {
     if (tiers.quotas.isClosed(directory) || this.#isClosed) return;
     await directories.at(directory).packs.recover({
       pause: () => this.#pauses.wait(0),
-      adopt(id, lengthBytes) {
+      adopt(id, lengthBytes, isExpendable) {
         if (tiers.get(id) !== undefined || found.has(id)) return false;
-        tiers.adopt({ id, directory, lengthBytes }).isExpendable = true;
+        tiers.adopt({ id, directory, lengthBytes }).isExpendable = isExpendable;
         return true;
       },
     });

@@ -28,7 +28,7 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
     isInUfs(ufs) && !isOfPeer(range) && deps.fetcher.follows(blockId, ufs, range.startBytes);
   const followed = isReadAhead ? await routed(range, ufs, deps) : null;
   try {
-    const reader = await deps.store.openReader(blockId);
+    const reader = await deps.store.openReader(blockId, isInUfs(ufs));
     if (reader !== null) return localSource(reader, range, followed, deps);
   } catch (error) {
     if (!isSomewhereElse(error, range)) throw error;

@@ -73,7 +73,7 @@ export class ColdSource implements BlockSource {
     if (batch !== null) return batch;
     try {
       // A partial block may become whole while it is opened.
-      const reader = (await store.partial.openReader(id)) ?? (await store.openReader(id));
+      const reader = (await store.partial.openReader(id)) ?? (await store.openReader(id, true));
       if (reader === null) return null;
       try {
         // Or it may have been evicted, and begun again with other pages.

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
-import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
+import { BlockWorker, type WriteRequestCommandInit } from "../../network/proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../network/rpc/channel.ts";
-import { withWorker } from "../worker_fixture.ts";
+import { writeBlockShape } from "../../network/rpc/write_messages.ts";
+import { until, withWorker } from "../worker_fixture.ts";
 import { readBlock, writeBlock } from "./block_calls_fixture.ts";
 
 const id = blockIdOf(1n, 0);
@@ -33,6 +35,36 @@ test("a block whose commit got no answer can be written again on the same worker
     assert.deepEqual(await read(channel, bytes.length), bytes);
     assert.equal(worker.status().blockCount, 1);
   }));
+
+/** @returns the worker that the client must name */
+async function writeLast(channel: RpcChannel, command: WriteRequestCommandInit, data: Uint8Array) {
+  const call = await channel.bidi(writeBlockShape);
+  call.send({ command: { pinOnCreate: true, ...command }, isCommitExplicit: true });
+  call.send({ chunk: { data } });
+  call.send({ commitLength: data.length, isWithFile: true });
+  call.end();
+  let workerId: bigint | undefined;
+  for await (const response of call.responses) workerId = response.lastBlockWorkerId;
+  return workerId;
+}
+
+for (const [what, command, lengthBytes, isPacked] of [
+  ["a small file that waits for its store", { namesWorker: true }, 5, true],
+  ["a larger one", { namesWorker: true }, 65_537, false],
+  ["one of an older client", {}, 5, false],
+  ["one that is only cached", { namesWorker: true, pinOnCreate: false }, 5, false],
+] as const)
+  test(`${what} ${isPacked ? "is packed" : "has a file, and is committed"}`, () =>
+    withWorker(async ({ channel, master, blocksFolder }) => {
+      await until(() => master.pinPolls > 1 && master.isKnown);
+      const bytes = randomBytes(lengthBytes);
+      const workerId = await writeLast(channel, { id, ...command }, bytes);
+      assert.equal(existsSync(join(blocksFolder, `${id}`)), !isPacked);
+      assert.equal(master.commits.length, workerId === undefined ? 1 : 0);
+      assert.ok(isPacked || workerId === undefined);
+      assert.deepEqual(await read(channel, lengthBytes), bytes);
+      await until(() => master.blocks.has(id));
+    }));
 
 test("a write fails when its block was removed while the master committed it", () =>
   withWorker(async ({ channel, master }) => {

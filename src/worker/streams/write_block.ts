@@ -6,8 +6,8 @@
  * with `flush` is answered with the position once all bytes so far are written. When the client
  * half-closes the stream, the write is committed; a client that announced it must send
  * `commit_length` first (see rpc/write_messages.ts). The status OK means that the block is complete
- * and known to the master, or that the file is staged. If the stream ends in any other
- * way, such as a cancel or a broken connection, nothing is left.
+ * and known to the master, or named to it by the client, or that the file is staged. If the stream
+ * ends in any other way, such as a cancel or a broken connection, nothing is left.
  *
  * Clients with `alluxio.user.file.ufs.tier.enabled` use UFS_FALLBACK_BLOCK, for a block that goes
  * to the under store if the cache has no room (overflow_write.ts). The stream may go on with a
@@ -46,7 +46,7 @@ import type { Mounts } from "./mounts.ts";
 import { movableSink } from "./movable_sink.ts";
 import { OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { Receipts } from "./receipts.ts";
-import { SmallCopy } from "./small_copy.ts";
+import { SmallBlock } from "./small_block.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = Metered & {
@@ -54,7 +54,7 @@ export type WriteDeps = Metered & {
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly clock: Clock;
-  readonly committer: Pick<Committer, "commitWritten" | "isInDoubt">;
+  readonly committer: Pick<Committer, "commitWritten" | "commitThroughClient" | "isInDoubt">;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
   readonly counters: WorkerCounters;
@@ -79,6 +79,7 @@ function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
     ...deps,
     committer: {
       isInDoubt: (blockId) => committer.isInDoubt(blockId),
+      commitThroughClient: (...block) => committer.commitThroughClient(...block),
       commitWritten: async (blockId, lengthBytes, isWithFile) => {
         if (!isWithFile) await committer.commitWritten(blockId, lengthBytes, false);
       },
@@ -156,7 +157,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
         sink?.commit(isWithFile),
         blocks?.commit(isWithFile),
       ]);
-      if (last) out.send({ ...last, lastBlockWorkerId });
+      if (last) out.send({ lastBlockWorkerId, ...last });
     } catch (error) {
       if (hasReason(error, "CHECKSUM_MISMATCH")) dataPlane().noteMismatch(context.peer);
       throw isJava ? forJava(error) : error;
@@ -219,7 +220,7 @@ async function openSink(
   const known = () => (isKnown ? openKnownBlock(command, deps) : null);
   switch (type) {
     case RequestType.ALLUXIO_BLOCK:
-      return (await known()) ?? openBlockSink(command, deps, wait);
+      return (await known()) ?? openNewBlock(command, deps, wait);
     case RequestType.UFS_FALLBACK_BLOCK:
       return (await known()) ?? openOverflowSink(command, deps, isSpareOnly);
     default:
@@ -238,16 +239,35 @@ async function openCopySink(
   if (known !== null) return known;
   if (command.createUfsBlockOptions?.fallback === true)
     return openOverflowSink(command, deps, isSpareOnly);
-  const blockId = command.id as BlockId; // `BlocksAlong` opens no block without an id
+  if (command.pinOnCreate) return openBlockSink(command, deps, wait);
+  return openPackable(command, deps, wait, async () => null);
+}
+
+/** A file that waits for its under store may be packed, if its client names its only worker. */
+async function openNewBlock(command: WriteRequestCommand, deps: WriteDeps, wait: Wait) {
+  if (!command.pinOnCreate || !command.namesWorker) return openBlockSink(command, deps, wait);
+  return openPackable(command, deps, wait, async (blockId, lengthBytes) => ({
+    lastBlockWorkerId: await deps.committer.commitThroughClient(blockId, lengthBytes),
+  }));
+}
+
+/** @param commit follows once the block is in a pack, and gives the last message */
+async function openPackable(
+  command: WriteRequestCommand,
+  deps: WriteDeps,
+  wait: Wait,
+  commit: (blockId: BlockId, lengthBytes: number) => Promise<WriteResponseInit | null>,
+): Promise<Sink> {
+  const blockId = newBlockOf(command);
   const open = () => openBlockSink(command, deps, wait);
-  checkOffset(command, 0);
-  if (sequenceOf(blockId) > 0 || command.pinOnCreate || !deps.store.recovery.isListed)
-    return open();
+  if (sequenceOf(blockId) > 0 || !deps.store.recovery.isListed) return open();
   const pack = async (payload: Payload) => {
-    await deps.store.cacheSmall(blockId, payload, { place: placeOf(command), ...wait });
+    const options = { isPinned: command.pinOnCreate === true, place: placeOf(command), ...wait };
+    await deps.store.writeSmall(blockId, payload, options);
     deps.counters.bytesWritten += payload.length;
+    return commit(blockId, payload.length);
   };
-  return new SmallCopy({ open, pack });
+  return new SmallBlock({ open, pack });
 }
 
 /**
@@ -313,17 +333,20 @@ async function openKnownBlock(
   };
 }
 
+function newBlockOf(command: WriteRequestCommand): BlockId {
+  if (command.id === undefined || command.id < 0n)
+    throw new RockpoolError("INVALID_ARGUMENT", `Cannot write block ${command.id ?? "(none)"}`);
+  checkOffset(command, 0);
+  return command.id as BlockId; // the client says that it is a block id; the master refuses a block that belongs to no file
+}
+
 /** @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
 function createWriter(
   command: WriteRequestCommand,
   { store }: WriteDeps,
   options: Wait | { readonly isExtra: boolean },
 ): Promise<BlockWriter> {
-  if (command.id === undefined || command.id < 0n)
-    throw new RockpoolError("INVALID_ARGUMENT", `Cannot write block ${command.id ?? "(none)"}`);
-  checkOffset(command, 0);
-  const blockId = command.id as BlockId; // the client says that it is a block id; the master refuses a block that belongs to no file
-  return store.createWriter(blockId, {
+  return store.createWriter(newBlockOf(command), {
     reserveBytes: 0,
     expectedBytes: Math.max(0, command.spaceToReserve ?? CHUNK_BYTES),
     isPinned: command.pinOnCreate === true,

@@ -5,8 +5,12 @@
  * leaves no record without its bytes; after a power cut, the check of each read finds such a one.
  * Compaction moves the last blocks into holes and truncates the files, so it needs no free space.
  * It excludes other writes, but never readers, which keep their cell.
+ *
+ * A *written* pack has got only copies of clients' blocks. Its mark is made before the first of
+ * them, and removed with the pack.
  * @module
  */
+import { dirname } from "node:path";
 import type { BlockId } from "../../../base/common/ids.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
@@ -24,13 +28,16 @@ export type PackDeps = {
 /** Takes over the blocks that are found at start-up. */
 export interface PackAdopter {
   /** @returns false for a block that is to be dropped */
-  adopt(id: BlockId, lengthBytes: number): boolean;
+  adopt(id: BlockId, lengthBytes: number, isExpendable: boolean): boolean;
   /** Lets other work run. */
   pause(): Promise<void>;
 }
 
 /** About 10 ms. */
 const RECOVERED_PER_TURN = 4096;
+
+/** Moves in a written pack share a sync. */
+const MOVES_PER_SYNC = 64;
 
 type Files = { readonly data: DiskFile; readonly index: DiskFile };
 
@@ -43,6 +50,7 @@ export class Pack {
   readonly #cellOf = new Map<BlockId, number>();
   /** Null while the pack has no cells. */
   #files: Files | null = null;
+  #isWritten = false;
   readonly #writes = new Set<Promise<void>>();
   /** Never rejects. */
   #exclusive: Promise<unknown> | null = null;
@@ -62,6 +70,15 @@ export class Pack {
     return this.#cells.holeCount * this.#cellBytes;
   }
 
+  get isWritten(): boolean {
+    return this.#isWritten;
+  }
+
+  /** Those of a written pack. */
+  get paths(): readonly string[] {
+    return [this.path, this.#indexPath, this.#markPath];
+  }
+
   has(id: BlockId): boolean {
     return this.#cellOf.has(id);
   }
@@ -78,11 +95,19 @@ export class Pack {
     };
   }
 
-  async add(id: BlockId, payload: Payload): Promise<void> {
+  /** Not compared with their checksums. */
+  async bytesOf(id: BlockId): Promise<Uint8Array> {
+    const open = this.open(id);
+    const bytes = Buffer.alloc(open?.checksums.lengthBytes ?? 0);
+    await open?.file.read(bytes, open.offsetBytes ?? 0).finally(open.file.close);
+    return bytes;
+  }
+
+  async add(id: BlockId, payload: Payload, isOnlyCopy = false): Promise<void> {
     const crcs = await dataPlane().crcsOf(payload);
     invariant(!this.has(id), "a pack has a block once");
-    while (this.#exclusive !== null || this.#files === null)
-      await (this.#exclusive ?? this.#exclusively(() => this.#openFiles("create")));
+    while (this.#exclusive !== null || this.#files === null || (isOnlyCopy && !this.#isWritten))
+      await (this.#exclusive ?? this.#exclusively(() => this.#prepare(isOnlyCopy)));
     const cell = this.#cells.allocate();
     this.#index.set(cell, id, payload.length, crcs);
     try {
@@ -107,10 +132,15 @@ export class Pack {
     return this.#exclusively(async () => {
       if (this.#files === null) return;
       const { count } = this.#cells;
+      const left: number[] = [];
+      const goesOn = () => (this.#isWritten && left.length % MOVES_PER_SYNC > 0) || isWanted();
       try {
         do this.#cells.shrink();
-        while (this.holeBytes > 0 && isWanted() && (await this.#moveLast()));
+        while (this.holeBytes > 0 && goesOn() && (await this.#moveLast(left)));
       } finally {
+        // A power cut must not take an only copy that has long been on the device.
+        if (this.#isWritten && left.length > 0) await this.#sync();
+        for (const cell of left) if (cell < this.#cells.count) await this.#clear(cell);
         if (this.#cells.count < count) await this.#truncate();
       }
     });
@@ -125,12 +155,15 @@ export class Pack {
         hasIndex ? this.#index.load(await disk.readAll(this.#indexPath)) : 0,
         Math.ceil(((await disk.lengthOf(this.path)) ?? 0) / this.#cellBytes),
       );
+      this.#isWritten = (await disk.lengthOf(this.#markPath)) !== null;
+      const adopt = (id: BlockId, cell: number) =>
+        adopter.adopt(id, this.#index.lengthOf(cell), !this.#isWritten);
       if (count > 0) await this.#openFiles("reuse");
       while (this.#cells.count < count) {
         const cell = this.#cells.append();
         const id = this.#index.idOf(cell);
         if (!this.#index.isValid(cell)) this.#cells.release(cell);
-        else if (adopter.adopt(id, this.#index.lengthOf(cell))) this.#cellOf.set(id, cell);
+        else if (adopt(id, cell)) this.#cellOf.set(id, cell);
         else await this.#vacate(cell);
         if (this.#cells.count % RECOVERED_PER_TURN === 0) await adopter.pause();
       }
@@ -150,6 +183,10 @@ export class Pack {
     return `${this.path}.index`;
   }
 
+  get #markPath(): string {
+    return `${this.path}.written`;
+  }
+
   get #opened(): Files {
     invariant(this.#files !== null, "a pack with cells has open files");
     return this.#files;
@@ -161,7 +198,7 @@ export class Pack {
     try {
       await data.write(bytes, cell * this.#cellBytes);
       await index.write(this.#index.recordOf(cell), this.#index.positionOf(cell));
-      if (this.#deps.isSynced) for (const file of [data, index]) await file.sync();
+      if (this.#deps.isSynced) await this.#sync();
     } catch (error) {
       await this.#vacate(cell).catch(unlessOfDisk);
       throw error;
@@ -169,17 +206,30 @@ export class Pack {
     this.#cellOf.set(id, cell);
   }
 
-  async #vacate(cell: number): Promise<void> {
+  async #sync(): Promise<void> {
+    const { data, index } = this.#opened;
+    for (const file of [data, index]) await file.sync();
+  }
+
+  #clear(cell: number): Promise<void> {
     const cleared = this.#index.recordOf(cell).fill(0);
+    return this.#opened.index.write(cleared, this.#index.positionOf(cell));
+  }
+
+  async #vacate(cell: number): Promise<void> {
     try {
-      await this.#opened.index.write(cleared, this.#index.positionOf(cell));
+      await this.#clear(cell);
     } finally {
       this.#cells.release(cell);
     }
   }
 
-  /** The checksums move unchanged. @returns false when only readers keep the last cell */
-  async #moveLast(): Promise<boolean> {
+  /**
+   * The checksums move unchanged.
+   * @param left gets the cell, whose record is still to be cleared or cut off
+   * @returns false when only readers keep the last cell
+   */
+  async #moveLast(left: number[]): Promise<boolean> {
     const last = this.#cells.count - 1;
     const id = this.#index.idOf(last);
     if (this.#cellOf.get(id) !== last) return false;
@@ -188,7 +238,8 @@ export class Pack {
     const hole = this.#cells.allocate();
     this.#index.recordOf(hole).set(this.#index.recordOf(last));
     await this.#fill(hole, id, bytes);
-    await this.#vacate(last);
+    this.#cells.release(last);
+    left.push(last);
     return true;
   }
 
@@ -197,8 +248,19 @@ export class Pack {
       await this.#opened.index.truncate(this.#index.positionOf(this.#cells.count));
       return this.#opened.data.truncate(this.sizeBytes);
     }
+    const paths = [this.#indexPath, this.path, ...(this.#isWritten ? [this.#markPath] : [])];
+    this.#isWritten = false;
     await this.#closeFiles();
-    for (const path of [this.#indexPath, this.path]) await this.#deps.disk.remove(path);
+    for (const path of paths) await this.#deps.disk.remove(path);
+  }
+
+  async #prepare(isWritten: boolean): Promise<void> {
+    const { disk, isSynced } = this.#deps;
+    if (this.#files === null) await this.#openFiles("create");
+    if (!isWritten || this.#isWritten) return;
+    await disk.writeAll(this.#markPath, new Uint8Array(), isSynced);
+    if (isSynced) await disk.syncDirectory(dirname(this.path));
+    this.#isWritten = true;
   }
 
   async #openFiles(mode: OpenMode): Promise<void> {

@@ -12,6 +12,8 @@
  *       +12   4n      CRC-32C of each page of 64 KiB; n is the number of pages in a cell
  *       +12+4n 4      CRC-32C of the record's bytes before; if it differs, the cell is free
  *
+ * The empty file `packs/<size>.written` says that the pack has got blocks that no under store had.
+ *
  * A new layout gets a new digit in the magic.
  * @module
  */

@@ -1,17 +1,16 @@
 /**
- * The packs of one directory: a slab allocator on disk, for small blocks of under stores.
- *
- * A block's length selects its pack. Its bytes are in the under store, so after any fault it is
- * simply dropped.
+ * The packs of one directory: a slab allocator on disk, for small blocks. A block's length selects
+ * its pack.
  * @module
  */
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { ignoring } from "../../../base/common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import type { BlockFacts } from "../block_entry.ts";
 import { Pack, type PackAdopter, type PackDeps } from "./pack.ts";
 import { cellBytesOf } from "./pack_index.ts";
 
-const FILE_NAME = /^([1-9]\d{2,6})(?:\.index)?$/;
+const FILE_NAME = /^([1-9]\d{2,6})(?:\.index|\.written)?$/;
 
 export function isPackable(lengthBytes: number): boolean {
   return lengthBytes > 0 && lengthBytes < SMALL_FILE_BYTES;
@@ -54,6 +53,16 @@ export class Packs {
     const names = await this.#deps.disk.files(this.#folder);
     for (const size of new Set(names.toSorted().map((name) => Number(FILE_NAME.exec(name)?.[1]))))
       if (cellBytesOf(size) === size) await this.forLength(size).recover(adopter);
+  }
+
+  /** Whether others have deleted a file of a pack that takes only copies. Writes do not notice. */
+  async areDeleted(): Promise<boolean> {
+    const written = [...this.#bySize.values()].filter(({ isWritten }) => isWritten);
+    if (written.length === 0) return false;
+    const names = new Set(await this.#deps.disk.files(this.#folder).catch(ignoring("NOT_FOUND")));
+    return written.some(
+      ({ isWritten, paths }) => isWritten && paths.some((path) => !names.has(basename(path))),
+    );
   }
 
   /** Compacts until holes take at most so many bytes, and at most half of any pack. */

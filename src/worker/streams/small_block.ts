@@ -1,10 +1,11 @@
 /**
- * Caches a small write-through file in a pack, like one that is read from its under store.
+ * Puts a small file into a pack, which takes two writes and creates no file.
  * @module
  */
 
 import { copyOf } from "../../base/kernels/copy_bytes.ts";
 import { Payload } from "../../data_plane/payload.ts";
+import type { WriteResponseInit } from "../../network/proto/gen/block_worker.ts";
 import type { Sink } from "./write_ufs_file.ts";
 
 /** So much of each stream may wait in memory. */
@@ -13,11 +14,11 @@ const HELD_BYTES_MAX = 64 * 1024;
 type Targets = {
   /** Begins the block in a file of its own. */
   readonly open: () => Promise<Sink>;
-  readonly pack: (payload: Payload) => Promise<void>;
+  readonly pack: (payload: Payload) => Promise<WriteResponseInit | null>;
 };
 
 /** The first block of a file. A short first chunk is held until more follows, or the end. */
-export class SmallCopy implements Sink {
+export class SmallBlock implements Sink {
   readonly #targets: Targets;
   #held: Payload | null = null;
   #file: Promise<Sink> | null = null;
@@ -37,10 +38,9 @@ export class SmallCopy implements Sink {
     await (await this.#spill()).flush();
   }
 
-  async commit(isWithFile: boolean): Promise<null> {
-    if (isWithFile && this.#held !== null) await this.#targets.pack(this.#held);
-    else await (await this.#spill()).commit(isWithFile);
-    return null;
+  async commit(isWithFile: boolean): Promise<WriteResponseInit | null> {
+    if (isWithFile && this.#held !== null) return this.#targets.pack(this.#held);
+    return (await this.#spill()).commit(isWithFile);
   }
 
   /** May be called while the file is being opened. */
