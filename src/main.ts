@@ -29,6 +29,7 @@ import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.t
 import { startDataPlane } from "./daemon/data_plane.ts";
 import { limitHeapGrowth } from "./daemon/heap_growth.ts";
 import { endAtOnce, endHard, endProcess } from "./daemon/process_end.ts";
+import { DATA_DAEMONS } from "./data_plane/sizing.ts";
 import { asCalled, calledAs } from "./tools/launch/called_as.ts";
 import { nameWarnings } from "./tools/launch/visible_name.ts";
 
@@ -275,7 +276,7 @@ async function run(words: readonly string[]): Promise<void> {
     const hasPorts = isServer(given.kind) || given.kind === "proxy";
     if (hasPorts) requireCertificate(configuration);
     await joinLocalCluster(given.kind, loaded, context);
-    if (["worker", "proxy", "fuse"].includes(given.kind)) limitHeapGrowth();
+    if (DATA_DAEMONS.includes(given.kind)) limitHeapGrowth();
     await startDataPlane(given.kind, context);
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);

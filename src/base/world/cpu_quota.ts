@@ -2,21 +2,14 @@
  * The CPU limit of this process's container. Node 20 counts all cores of the host.
  * @module
  */
-import { readFileSync } from "node:fs";
+
 import { posix } from "node:path";
+import { readKernelFile } from "./kernel_files.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return ""; // no such controller, or no Linux
-  }
-}
-
 /** The cores that the quotas of its control groups allow; Infinity without one. */
-export function cpuQuota(read = textOf): number {
+export function cpuQuota(read = readKernelFile): number {
   const quotas = [
     `${read(`${ROOT}/cpu/cpu.cfs_quota_us`)} ${read(`${ROOT}/cpu/cpu.cfs_period_us`)}`,
   ];

@@ -80,10 +80,6 @@ function borrowedPipe(type: keyof typeof PIPE_TYPES, descriptor: number): Pipe {
   return pipe;
 }
 
-export function descriptorOf(socket: Socket): number {
-  return handleOf(socket).fd;
-}
-
 /** For probes: an error of Node's own code around a read destroys the socket, not the process. */
 export function catchReadErrors(socket: Socket): Socket {
   const handle = handleOf(socket);
@@ -187,7 +183,7 @@ export class SocketSender {
 /** Leaves the descriptor of a socket to another reader. @returns the descriptor */
 export function lendDescriptor(socket: Socket): number {
   handleOf(socket.pause().unref()).readStop();
-  return descriptorOf(socket);
+  return handleOf(socket).fd;
 }
 
 /** @returns the socket on which they arrive. Destroying it does not close the descriptor */

@@ -2,7 +2,7 @@
  * What `ulimit` leaves to this process. Only Linux tells.
  * @module
  */
-import { readFileSync } from "node:fs";
+import { readKernelFile } from "./kernel_files.ts";
 
 export type ProcessLimits = {
   /** Address space that the process may still reserve. */
@@ -10,16 +10,8 @@ export type ProcessLimits = {
   readonly descriptorCount: number;
 };
 
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return ""; // no Linux
-  }
-}
-
 /** Infinity for what has no limit. */
-export function processLimits(read = textOf): ProcessLimits {
+export function processLimits(read = readKernelFile): ProcessLimits {
   const limits = read("/proc/self/limits");
   const limitOf = (name: string) =>
     Number(new RegExp(`^Max ${name} +(\\d+)`, "m").exec(limits)?.[1] ?? Infinity);

@@ -103,11 +103,11 @@ type Queue = {
   readonly key: string;
   readonly kind: TransferRequest["kind"];
   readonly tenant: string;
-  /** Of all running ones together, by the clock: it always waits. */
+  /** The rate of all running transfers together, by the clock: the queue always waits. */
   readonly rate: ClientRate;
   readonly waiting: Set<Entry>;
   readonly running: Set<Entry>;
-  /** Of the running ones. */
+  /** What the running transfers hold. */
   heldBytes: number;
   /** When one was last admitted. */
   admittedMs: number;
