@@ -14,6 +14,7 @@ const MOVES = [
   [/(?<!\w\/)\bsrc\/(raft|journal|ufs_journal|zookeeper)\b/g, "src/consensus/$1"],
   [/(?<!\w\/)\bsrc\/(s3|rest|fuse|csi|edge|web|web_ui)\b/g, "src/front_ends/$1"],
   [/(?<!\w\/)\bsrc\/(shell|local|launch|processes)\b/g, "src/tools/$1"],
+  [/\bsrc\/tools\/processes\/(process_table|pid_file|dead_mount)\b/g, "src/base/world/$1"],
 ];
 
 export const followMoves = (source) =>

@@ -85,9 +85,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "edge/master": [...BASE, "client", "master", "s3", "edge"],
   web: BASE,
   s3: [...BASE, "client", "web"],
-  fuse: [...BASE, "client", "processes"],
+  fuse: [...BASE, "client"],
   "fuse/profile": [...BASE, "rpc", "fuse"],
-  csi: [...BASE, "client", "rpc", "fuse", "processes"],
+  csi: [...BASE, "client", "rpc", "fuse"],
   rest: [...BASE, "client", "web", "s3"],
   // Runs in the browser: of the others it takes types alone, and what computes.
   web_ui: ["common", "telemetry", "web"],

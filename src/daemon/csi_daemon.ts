@@ -11,6 +11,7 @@ import { CsiKeys } from "../base/conf/csi_keys.ts";
 import { knownNames } from "../base/conf/keys.ts";
 import { loadConfiguration } from "../base/conf/load.ts";
 import { MountKeys } from "../base/conf/mount_keys.ts";
+import { PidFile } from "../base/world/pid_file.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { controllerService } from "../front_ends/csi/controller.ts";
 import { identityService, registrationService } from "../front_ends/csi/identity.ts";
@@ -22,7 +23,6 @@ import { METRICS_DEFINITIONS, volumeMetrics } from "../front_ends/csi/volume_met
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import { H2Server } from "../network/rpc/h2_server.ts";
 import { trustingAuthenticator } from "../network/rpc/sasl.ts";
-import { PidFile } from "../tools/processes/pid_file.ts";
 import { startDaemon } from "../tools/processes/supervisor.ts";
 import { neededLogin } from "../tools/shell/core/credentials.ts";
 import { definitionOf } from "../tools/shell/hosts/fuse_commands.ts";

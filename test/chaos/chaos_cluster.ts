@@ -29,6 +29,11 @@ import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { loadConfiguration } from "../../src/base/conf/load.ts";
 import { formatProperty } from "../../src/base/conf/properties_file.ts";
+import {
+  isRunning,
+  type ProcessIdentity,
+  signalProcess,
+} from "../../src/base/world/process_table.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { openCluster } from "../../src/tools/local/cluster.ts";
 import { logFile, nodeConfDir, nodeDir } from "../../src/tools/local/cluster_files.ts";
@@ -42,11 +47,6 @@ import {
 } from "../../src/tools/local/plan.ts";
 import { runningIdentity, startNode, stopNodes } from "../../src/tools/local/processes.ts";
 import { askHealth, findLeader } from "../../src/tools/processes/probe.ts";
-import {
-  isRunning,
-  type ProcessIdentity,
-  signalProcess,
-} from "../../src/tools/processes/process_table.ts";
 import type { ZooKeeperServers } from "../services/zookeeper_servers.ts";
 import { keepEvidence } from "./evidence.ts";
 import { FaultProxy } from "./fault_proxy.ts";

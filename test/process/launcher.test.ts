@@ -19,6 +19,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/base/common/errors.ts";
+import { readProcess } from "../../src/base/world/process_table.ts";
 import {
   nodeDir,
   prepareFolders,
@@ -28,7 +29,6 @@ import {
 } from "../../src/tools/local/cluster_files.ts";
 import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import { planNodes } from "../../src/tools/local/plan.ts";
-import { readProcess } from "../../src/tools/processes/process_table.ts";
 
 const CLI = resolve("bin/rockpool");
 const MAIN = resolve("dist/main.js");

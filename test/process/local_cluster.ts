@@ -11,6 +11,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { loadConfiguration } from "../../src/base/conf/load.ts";
+import { signalProcess } from "../../src/base/world/process_table.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { prepareMaster } from "../../src/tools/local/add_master.ts";
 import {
@@ -23,7 +24,6 @@ import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import type { LocalNode, NodeKind, LocalCluster as Processes } from "../../src/tools/local/plan.ts";
 import { runningIdentity, stopNodes } from "../../src/tools/local/processes.ts";
 import { askHealth, findLeader } from "../../src/tools/processes/probe.ts";
-import { signalProcess } from "../../src/tools/processes/process_table.ts";
 import { CLI, type CommandResult, runAsProcess, runCommand } from "./commands.ts";
 import { awaitStop, type TestSignal } from "./signals.ts";
 

@@ -9,11 +9,11 @@ import { after, before, test } from "node:test";
 import { clusterDefaultsOf } from "../../src/base/conf/dynamic_keys.ts";
 import { EdgeKeys } from "../../src/base/conf/edge_keys.ts";
 import { loadConfiguration } from "../../src/base/conf/load.ts";
+import { isRunning } from "../../src/base/world/process_table.ts";
 import { mountAt } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 import { askWeb } from "../../src/network/tls/ask_web.ts";
 import { runningGateways } from "../../src/tools/local/gateways.ts";
 import { askHealth } from "../../src/tools/processes/probe.ts";
-import { isRunning } from "../../src/tools/processes/process_table.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const TLS = "-Dalluxio.network.tls.enabled";

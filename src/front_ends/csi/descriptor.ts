@@ -3,7 +3,7 @@
  * came with Linux 5.6, so a few lines of Perl do. Every Debian image has that.
  * @module
  */
-import type { ProcessIdentity } from "../../tools/processes/process_table.ts";
+import type { ProcessIdentity } from "../../base/world/process_table.ts";
 
 /** The numbers of these system calls are the same on all architectures that Node supports. */
 const LAUNCHER = [

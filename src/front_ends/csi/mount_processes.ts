@@ -5,12 +5,8 @@
 import type { ChildProcess } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import { RockpoolError } from "../../base/common/errors.ts";
-import {
-  isRunning,
-  type ProcessIdentity,
-  signalProcess,
-} from "../../tools/processes/process_table.ts";
-import { waitFor } from "../../tools/processes/supervisor.ts";
+import { isRunning, type ProcessIdentity, signalProcess } from "../../base/world/process_table.ts";
+import { poll } from "../../base/world/waiting.ts";
 import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
 import { detach, mountAt } from "../fuse/kernel/mount_point.ts";
 import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
@@ -19,6 +15,7 @@ import { StagedVolume, type VolumeMount } from "./staged_volume.ts";
 
 /** The kubelet gives a call up after two minutes. */
 const WAIT_MS_MAX = 110_000;
+const POLL_MS = 20;
 
 export type MountProcessEvent =
   | { readonly kind: "takingOver" | "mountDead"; readonly folder: string }
@@ -35,7 +32,7 @@ export type MountProcessParts = {
 };
 
 async function until(what: string, isDone: () => boolean): Promise<void> {
-  if (await waitFor(isDone, WAIT_MS_MAX)) return;
+  if (await poll(isDone, { everyMs: POLL_MS, timeoutMs: WAIT_MS_MAX })) return;
   const message = `The mount has not ${what} yet: see the driver's log`;
   throw new RockpoolError("DEADLINE_EXCEEDED", message);
 }

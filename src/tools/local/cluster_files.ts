@@ -24,7 +24,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import { makeFolder, syncNames } from "../../base/world/folders.ts";
-import type { ProcessIdentity } from "../processes/process_table.ts";
+import type { ProcessIdentity } from "../../base/world/process_table.ts";
 import {
   type ClusterShape,
   clientSiteFile,

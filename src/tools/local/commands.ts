@@ -10,13 +10,13 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { dialTls, SecurityKeys } from "../../base/conf/security_keys.ts";
+import { isRunning } from "../../base/world/process_table.ts";
 import { JournalAdminClient } from "../../client/admin/journal_admin.ts";
 import { isShared } from "../../client/admin/master_group.ts";
 import { CERTIFICATE_FILE } from "../../network/tls/certificates.ts";
 import type { StoreFindings } from "../../ufs/configured/store_diagnosis.ts";
 import { prepareStop } from "../processes/planned_stop.ts";
 import { askHealth } from "../processes/probe.ts";
-import { isRunning } from "../processes/process_table.ts";
 import { prepareMaster } from "./add_master.ts";
 import { clientConfiguration, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {

@@ -6,9 +6,9 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isDeadMount } from "../processes/dead_mount.ts";
-import { PidFile } from "../processes/pid_file.ts";
-import { isRunning, type ProcessIdentity } from "../processes/process_table.ts";
+import { isDeadMount } from "../../base/world/dead_mount.ts";
+import { PidFile } from "../../base/world/pid_file.ts";
+import { isRunning, type ProcessIdentity } from "../../base/world/process_table.ts";
 import { stopProcess } from "../processes/supervisor.ts";
 import { isLocalCluster, madeIn } from "./cluster_files.ts";
 import { isSameFolder } from "./place.ts";

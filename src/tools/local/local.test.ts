@@ -17,9 +17,14 @@ import { after, before, beforeEach, test } from "node:test";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { loadConfiguration } from "../../base/conf/load.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
+import {
+  isRunning,
+  portOwner,
+  readProcess,
+  signalProcess,
+} from "../../base/world/process_table.ts";
 import { logEnd, requireNotKeptOut } from "../processes/daemon_log.ts";
 import { isPortFree, withoutSecrets } from "../processes/ports.ts";
-import { isRunning, portOwner, readProcess, signalProcess } from "../processes/process_table.ts";
 import { findLocalCluster, type LocalContext, runLocal } from "./commands.ts";
 import { DEFAULT_SHAPE, planNodes, portsOf } from "./plan.ts";
 import { freeOffset } from "./ports_fixture.ts";

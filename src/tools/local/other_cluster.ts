@@ -9,7 +9,7 @@ import { dirname } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { quote } from "../../base/common/quote.ts";
 import type { HostPort } from "../../base/conf/key_spec.ts";
-import { folderOf, isRunning, portOwner } from "../processes/process_table.ts";
+import { folderOf, isRunning, portOwner } from "../../base/world/process_table.ts";
 import { isLocalCluster, readRunFile, readShape } from "./cluster_files.ts";
 import { isSameFolder } from "./place.ts";
 import { HOST, planNodes } from "./plan.ts";

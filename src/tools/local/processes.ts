@@ -5,9 +5,9 @@
 import type { ChildProcess } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { folderOf, isRunning, type ProcessIdentity } from "../../base/world/process_table.ts";
 import { requireFree } from "../processes/ports.ts";
 import { askHealth } from "../processes/probe.ts";
-import { folderOf, isRunning, type ProcessIdentity } from "../processes/process_table.ts";
 import { awaitReady, spawnDaemon, stopProcess } from "../processes/supervisor.ts";
 import {
   logFile,

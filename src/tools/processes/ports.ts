@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { MASKED } from "../../base/conf/configuration.ts";
 import { holdsSecret } from "../../base/conf/keys.ts";
-import { portOwner } from "./process_table.ts";
+import { portOwner } from "../../base/world/process_table.ts";
 
 /** A port and its purpose. */
 export type NamedPort = { readonly port: number; readonly use: string };

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { isRunning } from "../../base/world/process_table.ts";
 import { lastLines } from "./daemon_log.ts";
-import { isRunning } from "./process_table.ts";
 import { awaitReady, spawnDaemon, stopProcess } from "./supervisor.ts";
 
 const PATIENT = { timeoutMs: 60_000, describe: (why: string) => `It ${why}` };

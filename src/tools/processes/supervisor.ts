@@ -6,9 +6,14 @@
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import {
+  isRunning,
+  type ProcessIdentity,
+  readProcess,
+  signalProcess,
+} from "../../base/world/process_table.ts";
 import { poll } from "../../base/world/waiting.ts";
 import { drainReports, lastLines, logEnd, requireNotKeptOut } from "./daemon_log.ts";
-import { isRunning, type ProcessIdentity, readProcess, signalProcess } from "./process_table.ts";
 
 const POLL_MS = 20;
 /** A failed start shows so many lines of its log. */

@@ -12,8 +12,8 @@ import { mkdir, mkdtemp, readdir, rmdir, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import { isDeadMount } from "../../../base/world/dead_mount.ts";
 import { type MountEntry, readMounts } from "../../../base/world/mount_table.ts";
-import { isDeadMount } from "../../../tools/processes/dead_mount.ts";
 import { isRoot, type MountChoice } from "./fusermount.ts";
 import { FILE_TYPE, TRANSFER_BYTES_MAX } from "./protocol.ts";
 

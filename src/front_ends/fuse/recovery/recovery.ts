@@ -4,7 +4,7 @@
  */
 import { rmSync } from "node:fs";
 import { RockpoolError } from "../../../base/common/errors.ts";
-import { PidFile } from "../../../tools/processes/pid_file.ts";
+import { PidFile } from "../../../base/world/pid_file.ts";
 import type { SavedState } from "./rows.ts";
 import { draftOf } from "./saved_draft.ts";
 import { Standby } from "./standby.ts";

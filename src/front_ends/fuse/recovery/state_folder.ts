@@ -14,8 +14,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { codeOf, RockpoolError } from "../../../base/common/errors.ts";
-import { PidFile } from "../../../tools/processes/pid_file.ts";
-import type { ProcessIdentity } from "../../../tools/processes/process_table.ts";
+import { PidFile } from "../../../base/world/pid_file.ts";
+import type { ProcessIdentity } from "../../../base/world/process_table.ts";
 import { LOG_VERSION } from "./state_log.ts";
 
 /** Tells a mount's process its folder. Without one, the mount ends with the process. */

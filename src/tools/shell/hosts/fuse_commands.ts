@@ -12,6 +12,9 @@ import { dirname, join, resolve } from "node:path";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import { isMountReadOnly, MountKeys } from "../../../base/conf/mount_keys.ts";
+import { isDeadMount } from "../../../base/world/dead_mount.ts";
+import { PidFile } from "../../../base/world/pid_file.ts";
+import { isRunning } from "../../../base/world/process_table.ts";
 import { fusermountLauncher, isRoot } from "../../../front_ends/fuse/kernel/fusermount.ts";
 import {
   allMounts,
@@ -27,9 +30,6 @@ import {
   type StateFolder,
 } from "../../../front_ends/fuse/recovery/state_folder.ts";
 import { lastLines, logEnd } from "../../processes/daemon_log.ts";
-import { isDeadMount } from "../../processes/dead_mount.ts";
-import { PidFile } from "../../processes/pid_file.ts";
-import { isRunning } from "../../processes/process_table.ts";
 import {
   awaitReady,
   type DaemonCommand,

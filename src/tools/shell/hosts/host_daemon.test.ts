@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { freePorts } from "../../../../test/services/ports.ts";
-import { readProcess, signalProcess } from "../../processes/process_table.ts";
+import { readProcess, signalProcess } from "../../../base/world/process_table.ts";
 import { Session } from "../core/session.ts";
 import { HostDaemon } from "./host_daemon.ts";
 

@@ -19,14 +19,14 @@ import { hasSharedJournal } from "../../../base/conf/shared_journal.ts";
 import { WorkerKeys } from "../../../base/conf/worker_keys.ts";
 import { lockFolderAt } from "../../../base/world/folder_lock.ts";
 import { makeFolder } from "../../../base/world/folders.ts";
+import { PidFile } from "../../../base/world/pid_file.ts";
+import { isRunning, type ProcessIdentity } from "../../../base/world/process_table.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import { nameWarnings } from "../../launch/visible_name.ts";
 import { lastLines } from "../../processes/daemon_log.ts";
-import { PidFile } from "../../processes/pid_file.ts";
 import { prepareStop } from "../../processes/planned_stop.ts";
 import { type NamedPort, requireFree } from "../../processes/ports.ts";
 import { askHealth, type Health } from "../../processes/probe.ts";
-import { isRunning, type ProcessIdentity } from "../../processes/process_table.ts";
 import {
   awaitReady,
   type DaemonRun,

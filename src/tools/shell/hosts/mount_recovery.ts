@@ -7,10 +7,10 @@ import { existsSync, readdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { RockpoolError } from "../../../base/common/errors.ts";
+import { type ProcessIdentity, signalProcess } from "../../../base/world/process_table.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import { HANDOVER_SIGNAL, StateFolder } from "../../../front_ends/fuse/recovery/state_folder.ts";
 import { readStateLog } from "../../../front_ends/fuse/recovery/state_log.ts";
-import { type ProcessIdentity, signalProcess } from "../../processes/process_table.ts";
 import { waitFor } from "../../processes/supervisor.ts";
 
 const POLL_MS = 100;

@@ -6,7 +6,7 @@
  * @module
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { isDiskFull } from "../../base/world/full_disk.ts";
+import { isDiskFull } from "./full_disk.ts";
 import { type ProcessIdentity, readProcess } from "./process_table.ts";
 
 export class PidFile {

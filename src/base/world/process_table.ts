@@ -6,8 +6,8 @@
  * @module
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { codeOf } from "../../base/common/errors.ts";
-import { startOfRunning } from "../../base/world/folder_lock.ts";
+import { codeOf } from "../common/errors.ts";
+import { startOfRunning } from "./folder_lock.ts";
 
 export type ProcessIdentity = {
   readonly pid: number;

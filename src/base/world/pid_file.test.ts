@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { mountTmpfs, NO_TMPFS } from "../../base/world/tmpfs_fixture.ts";
 import { PidFile } from "./pid_file.ts";
+import { mountTmpfs, NO_TMPFS } from "./tmpfs_fixture.ts";
 
 test("PidFile.note() replaces an earlier process on a full disk, and fails without one", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "pid-file-"));
