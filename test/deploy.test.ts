@@ -6,13 +6,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { environmentAssignments, variablesWithoutEffect } from "../src/base/conf/environment.ts";
-import { standingOf } from "../src/base/conf/property_support.ts";
+import { supportOf } from "../src/base/conf/property_support.ts";
 
 const read = (path: string) => readFileSync(`deploy/${path}`, "utf8");
 
 function requireHonoured(names: readonly string[]): void {
   assert.notEqual(names.length, 0);
-  for (const name of names) assert.match(standingOf(name).kind, /^(honoured|handed)$/, name);
+  for (const name of names) assert.match(supportOf(name).kind, /^(honoured|handed)$/, name);
 }
 
 test("the Compose file sets only variables that have an effect", () => {

@@ -7,7 +7,7 @@ import type { KeySpec } from "../src/base/conf/key_spec.ts";
 import { defaultTextOf, KEY_TABLES } from "../src/base/conf/keys.ts";
 import {
   REFUSED_VALUES,
-  standingOf,
+  supportOf,
   UNTYPED_PROPERTIES,
 } from "../src/base/conf/property_support.ts";
 import { REASONS_WITHOUT_EFFECT } from "../src/base/conf/without_effect.ts";
@@ -47,7 +47,7 @@ function meaningOf({ key, doc, type, aliases }: KeySpec<unknown>): string {
     doc,
     type.name === "ENUM" && `Values: ${type.expected.replace(/^one of /, "")}`,
     aliases.length > 0 && `Also called ${aliases.map(code).join(", ")}`,
-    standingOf(key).kind === "handed" && "*Java only*",
+    supportOf(key).kind === "handed" && "*Java only*",
     isDynamic(key) && !key.startsWith("alluxio.user.") && "*Dynamic*",
     refused !== undefined && `*Refused*: ${refused}`,
   ]
@@ -68,7 +68,7 @@ export function propertiesPage(): string {
     section(
       title,
       specs
-        .filter(({ key }) => standingOf(key).kind !== "withoutEffect")
+        .filter(({ key }) => supportOf(key).kind !== "withoutEffect")
         .map((spec) => ({ key: spec.key, doc: meaningOf(spec) })),
     ),
   );

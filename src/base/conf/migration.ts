@@ -10,7 +10,7 @@ import type { Assignment, Configuration } from "./configuration.ts";
 import { MASKED } from "./configuration.ts";
 import type { KeySpec } from "./key_spec.ts";
 import { ALL_KEYS, holdsSecret, keyOf } from "./keys.ts";
-import { namesWithoutEffect, s3Refusals, standingOf, whyIgnored } from "./property_support.ts";
+import { namesWithoutEffect, s3Refusals, supportOf, whyIgnored } from "./property_support.ts";
 import { startRefusals } from "./start_refusals.ts";
 import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
 
@@ -61,7 +61,7 @@ function otherDefaults(configuration: Configuration): Difference[] {
   return ALL_KEYS.flatMap((spec) => {
     const there = ACCEPTED_NAMES.get(spec.key) ?? null;
     const isCompared = there !== null && !NOT_COMPARED.test(spec.key);
-    if (!isCompared || configuration.isSet(spec) || standingOf(spec.key).kind !== "honoured")
+    if (!isCompared || configuration.isSet(spec) || supportOf(spec.key).kind !== "honoured")
       return [];
     const meaning = (text: string | null) =>
       text === null || text.includes("${") ? text : JSON.stringify(spec.type.parse(text));

@@ -10,7 +10,7 @@ import {
   namesWithoutEffect,
   refusals,
   requireSafe,
-  standingOf,
+  supportOf,
   UNTYPED_PROPERTIES,
   whyIgnored,
   withoutEffectLines,
@@ -29,7 +29,7 @@ test("the untyped properties of the manual are honoured", () => {
   for (const { key } of UNTYPED_PROPERTIES) {
     const name = key.replace("<property>", "s3a.secretKey").replace(/<(\w+)>/g, "$1");
     assert.ok(isKnownName(name), name);
-    assert.equal(standingOf(name).kind, "honoured", name);
+    assert.equal(supportOf(name).kind, "honoured", name);
   }
 });
 
@@ -64,7 +64,7 @@ test("keys that are said to be honoured are read outside of the tables", async (
   assert.ok(specs.length > 80);
   for (const [, property = "", text = ""] of specs) {
     const key = text.replace(/^\$\{JOURNAL\}/, "alluxio.master.embedded.journal");
-    if (standingOf(key).kind !== "honoured") continue;
+    if (supportOf(key).kind !== "honoured") continue;
     const isNamed = new RegExp(`\\b${property}\\b`).test(code);
     const isReferred = inTables.includes(`\${${key}}`) || code.includes(`"${key}"`);
     assert.ok(isNamed || isReferred, `${key} is read by somebody`);

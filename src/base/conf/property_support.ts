@@ -23,7 +23,7 @@ import { UserKeys } from "./user_keys.ts";
 import { reasonWithoutEffect } from "./without_effect.ts";
 import { ZooKeeperKeys } from "./zookeeper_keys.ts";
 
-export type Standing =
+export type PropertySupport =
   /** A Rockpool process or client uses it. */
   | { readonly kind: "honoured" }
   /**
@@ -92,10 +92,10 @@ export const UNTYPED_PROPERTIES: readonly { readonly key: string; readonly doc: 
 
 const NOT_READ = "nothing here reads it";
 
-export function standingOf(name: string): Standing {
+export function supportOf(name: string): PropertySupport {
   const key = keyOf(name)?.key ?? name;
   if (FOR_OTHER_CLIENTS.has(key)) return { kind: "handed" };
-  const withoutEffect = (why: string): Standing => ({ kind: "withoutEffect", why });
+  const withoutEffect = (why: string): PropertySupport => ({ kind: "withoutEffect", why });
   // This key is in the tables only to be refused and reported.
   if (key === CommonKeys.impersonationUsername.key)
     return withoutEffect(reasonWithoutEffect(key) ?? NOT_READ);
@@ -108,9 +108,9 @@ export function standingOf(name: string): Standing {
 
 /** Why a name that is set has no effect; null when it has one, or may belong to another program. */
 export function whyIgnored(name: string): string | null {
-  const standing = standingOf(name);
-  if (standing.kind !== "withoutEffect") return null;
-  if (isKnownName(name)) return standing.why;
+  const support = supportOf(name);
+  if (support.kind !== "withoutEffect") return null;
+  if (isKnownName(name)) return support.why;
   const nearest = nearestName(name);
   return nearest === null ? null : `did you mean ${nearest}?`;
 }
@@ -122,7 +122,7 @@ export function whyIgnored(name: string): string | null {
 export function namesWithoutEffect(configuration: Configuration): readonly string[] {
   return configuration
     .setNames()
-    .filter((name) => standingOf(name).kind === "withoutEffect")
+    .filter((name) => supportOf(name).kind === "withoutEffect")
     .filter((name) => isKnownName(name) || !isOurs(name))
     .filter((name) => !configuration.isReferredTo(name))
     .sort();

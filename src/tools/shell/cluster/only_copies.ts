@@ -23,7 +23,7 @@ const filesText = (count: number) => (count === 1 ? "1 file" : `${count} files`)
 const suchAs = (examples: readonly string[]) =>
   examples.length === 0 ? "" : `, such as ${examples.join(", ")}`;
 
-export type Standing = {
+export type RemovalCheck = {
   /** Why the worker must not be removed; null: the under store has all that it is to get. */
   readonly reason: string | null;
   /** Other files that would be lost with the worker's disks. */
@@ -36,7 +36,7 @@ export async function untilStored(
   files: Pick<FileSystem, "admin" | "lostStorage">,
   worker: NamedWorker,
   untilMs: number,
-): Promise<Standing> {
+): Promise<RemovalCheck> {
   const name = `${worker.host}:${worker.webPort}`;
   for (let toldCount = 0; ; ) {
     const askedMs = performance.now();
@@ -54,7 +54,7 @@ export async function untilStored(
       const lost = (await files.lostStorage()).flatMap(({ host, webPort, paths }) =>
         host === worker.host && webPort === worker.webPort ? paths : [],
       );
-      return standingOf(name, found, lost);
+      return removalCheckOf(name, found, lost);
     }
     if (waitingCount !== toldCount)
       await say(
@@ -71,7 +71,11 @@ export async function untilStored(
  * @param name of the worker
  * @param lost its directories that fail
  */
-function standingOf(name: string, found: GetOnlyCopiesResponse, lost: readonly string[]): Standing {
+function removalCheckOf(
+  name: string,
+  found: GetOnlyCopiesResponse,
+  lost: readonly string[],
+): RemovalCheck {
   const { waitingCount, unpersistedCount, unfinishedCount = 0 } = found;
   const warnings: string[] = [];
   if (unpersistedCount > 0)
