@@ -180,7 +180,7 @@ export const PLANTED_BUGS = [
     plot: "eviction",
     seed: 3,
     file: "src/master/commands/remove.ts",
-    find: "isAlluxioOnly && isStored(target) && editor.view.rules() >= 11",
+    find: "isAlluxioOnly && isStored(target) && editor.view.rules() >= SINCE.relisting",
     replace: "false",
   },
   {
@@ -205,7 +205,7 @@ export const PLANTED_BUGS = [
     plot: "commit",
     seed: 744,
     file: "src/master/commands/under_store_facts.ts",
-    find: "editor.view.rules() >= 11 ? { ufsFingerprint } : {}",
+    find: "editor.view.rules() >= SINCE.storeVersions ? { ufsFingerprint } : {}",
     replace: "{}",
     also: [
       { file: "src/ufs/s3/s3_move.ts", find: "if (isHidden &&", replace: "if (false &&" },
@@ -344,7 +344,7 @@ export const PLANTED_BUGS = [
     plot: "surroundings",
     seed: 1,
     file: "src/master/commands/apply.ts",
-    find: "maySetBack && rules >= 15",
+    find: "maySetBack && rules >= SINCE.timeSetBack",
     replace: "false",
   },
   {

@@ -29,7 +29,7 @@ import type { RestoreRow } from "../model/cluster_rows.ts";
 import type { Command } from "../model/command.ts";
 import { isUnfinishedRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idOfKey, TABLE } from "../model/row_keys.ts";
-import { RULES } from "../model/rules.ts";
+import { RULES, SINCE } from "../model/rules.ts";
 import {
   BackupReader,
   type BackupSource,
@@ -248,7 +248,7 @@ export class Restorer {
     const { view } = this.#state;
     const ended = await endedTimes(this.#state, this.#world);
     const commands: Command[] = [];
-    if (view.rules() >= 11) {
+    if (view.rules() >= SINCE.atomicRestore) {
       commands.push({ kind: "endRestore", nextContainerId, refusal: REFUSAL });
     } else {
       // The first release began this restore.
@@ -262,7 +262,7 @@ export class Restorer {
       const path = view.pathOf(id);
       return path === null ? [] : { id, path };
     });
-    if (view.rules() >= 11)
+    if (view.rules() >= SINCE.abandonedFiles)
       for (const gone of pagesOf(written, PATHS))
         commands.push({ kind: "removeAbandoned", ended: gone });
     await Promise.all(commands.map((command) => this.#proposer.propose(SYSTEM, command)));

@@ -13,7 +13,7 @@ import { endFirstIntents } from "../model/first_intents.ts";
 import type { ApplyValue } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { setBackTo, setsTimeBack, steadyMsOf } from "../model/journal_time.ts";
-import { adoptRules } from "../model/rules.ts";
+import { adoptRules, SINCE } from "../model/rules.ts";
 import {
   checkRename,
   checkSchedulePersist,
@@ -256,7 +256,8 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   syncedWithUfs: unchecked(applyObservation),
   unmount: planned(checkUnmount, unmount),
   updateMount: planned(
-    (context, command) => checkUpdateMount(context, command, context.view.rules() >= 11),
+    (context, command) =>
+      checkUpdateMount(context, command, context.view.rules() >= SINCE.readOnlyRoot),
     updateMount,
   ),
   yieldName: planned(checkYieldName, yieldName),
@@ -274,9 +275,9 @@ export function check(context: CheckContext, command: Command): Apply {
 /** The time of day at which an entry takes effect. A new leader's clock may be behind. */
 function timeOf(editor: NamespaceEditor, entryMs: number, maySetBack: boolean): number {
   const rules = editor.view.rules();
-  if (maySetBack && rules >= 15 && setsTimeBack(editor.state.lastTimeMs, entryMs))
+  if (maySetBack && rules >= SINCE.timeSetBack && setsTimeBack(editor.state.lastTimeMs, entryMs))
     editor.setState(setBackTo(editor.state, entryMs, editor.ids().nextContainerId));
-  return Math.max(entryMs, editor.state.lastTimeMs + (rules >= 11 ? 0 : 1));
+  return Math.max(entryMs, editor.state.lastTimeMs + (rules >= SINCE.equalTimes ? 0 : 1));
 }
 
 export function applyEntry(

@@ -24,7 +24,7 @@ import { persistWaitKey } from "../model/persist_wait_index.ts";
 import { isMetadataOnly, withSpecialBits } from "../model/posix/attributes.ts";
 import { isHardLinked } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
-import { reserves } from "../model/rules.ts";
+import { reserves, SINCE } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
 import { noteStored } from "../model/stored_times.ts";
 import {
@@ -155,7 +155,9 @@ export function isOnItsWay(view: CheckContext["view"], source: Inode, persists?:
   if (source.kind === "directory" || source.persistence === "PERSISTED") return false;
   if (isMetadataOnly(source)) return false;
   const isAwaited = shownPersistenceOf(source) === "TO_BE_PERSISTED" || source.replaces.length > 0;
-  return view.rules() >= 11 && ((persists ?? !source.isCompleted) || isAwaited);
+  return (
+    view.rules() >= SINCE.persistingRenames && ((persists ?? !source.isCompleted) || isAwaited)
+  );
 }
 
 /** Changes no attribute. */
@@ -253,7 +255,7 @@ export function setAttribute(
   const { editor, timeMs } = context;
   const intentIds: number[] = [];
   const { owner, group, mode } = command;
-  const isTimed = editor.view.rules() >= 11;
+  const isTimed = editor.view.rules() >= SINCE.knownCreationTimes;
   for (const { id } of inodes) {
     const before = editor.view.existing(id);
     const after: Inode = {

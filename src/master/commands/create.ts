@@ -42,7 +42,7 @@ import { checkTraversal, mayAccess, WRITE } from "../model/permissions.ts";
 import { isMetadataOnly } from "../model/posix/attributes.ts";
 import { isHardLinked, siblingsOf } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
-import { reserves } from "../model/rules.ts";
+import { reserves, SINCE } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
 import {
   type ChangeContext,
@@ -386,7 +386,7 @@ export function completionOf(
     return { file, completion };
   }
   // Later blocks are there only when a dead writer has left a gap, and its file ends before that.
-  const endsThere = lastBlock !== null && context.view.rules() >= 11;
+  const endsThere = lastBlock !== null && context.view.rules() >= SINCE.gapsInBlocks;
   const endSequence = endsThere ? sequenceOf(lastBlock.blockId) + 1 : file.blockCount;
   const completion = completionOfCommitted(file, committed, endSequence);
   if (completion === null)
@@ -461,7 +461,8 @@ export function newTemporary({ editor, timeMs }: ChangeContext, fileId: InodeId)
   // Files of two clusters may have the same id, and so have two clusters that were restored from
   // one backup.
   const cluster = editor.state.clusterId.replace(/[^\w-]/g, "");
-  const name = editor.view.rules() >= 11 ? `${cluster}.${timeMs}.${fileId}` : `${fileId}`;
+  const name =
+    editor.view.rules() >= SINCE.uniqueTemporaries ? `${cluster}.${timeMs}.${fileId}` : `${fileId}`;
   return editor.mounts().temporaryFor(mount, name);
 }
 

@@ -13,7 +13,7 @@ import type { CommandOf } from "../model/command.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import type { Inode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
-import { reserves } from "../model/rules.ts";
+import { reserves, SINCE } from "../model/rules.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
 import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
 import { handoversBefore } from "./posix/handover.ts";
@@ -53,7 +53,7 @@ export function expire(
     const checked = { view: editor.view, mounts: editor.mounts(), principal };
     if (action === "FREE") {
       // With Alluxio's DELETE, the next time to live that names no action would remove the file.
-      const ttlAction = editor.view.rules() >= 11 ? "FREE" : "DELETE";
+      const ttlAction = editor.view.rules() >= SINCE.freeAsTtlAction ? "FREE" : "DELETE";
       editor.put({ ...freed(editor, inode), ttlMs: -1, ttlAction });
     } else if (removalProblem(checked, path, action) === null) {
       intentIds.push(...removeExpired(context, { inode, path }, action === "DELETE_ALLUXIO"));
@@ -78,7 +78,7 @@ function removeExpired(
   if (held !== null) return held.intentIds;
   const intentIds = detach(context, inode, isAlluxioOnly ? "keep" : "removeExpired");
   // The next listing loads the entry from the under store again.
-  if (isAlluxioOnly && editor.view.rules() >= 11) noteLeft(editor, inode);
+  if (isAlluxioOnly && editor.view.rules() >= SINCE.relisting) noteLeft(editor, inode);
   else if (isAlluxioOnly) editor.put({ ...editor.directory(inode.parentId), isListed: false });
   return intentIds;
 }

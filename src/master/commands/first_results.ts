@@ -15,6 +15,7 @@ import { type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { resultOrderRow } from "../model/result_order.ts";
 import { dedupeKey, idKey, TABLE } from "../model/row_keys.ts";
+import { SINCE } from "../model/rules.ts";
 
 /** How much the clocks of leaders may differ. */
 const SKEW_MS = 30_000;
@@ -93,7 +94,7 @@ export function rememberResult(
   const { transaction } = editor;
   const { key, result, steadyMs } = operation;
   const number = editor.state.nextDedupeNumber;
-  const isTimed = editor.view.rules() >= 11;
+  const isTimed = editor.view.rules() >= SINCE.timedResults;
   transaction.put(key, dedupeRow.encode(result));
   transaction.put(
     idKey(TABLE.dedupeOrder, BigInt(number)),

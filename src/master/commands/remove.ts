@@ -14,7 +14,7 @@ import type { CommandOf } from "../model/command.ts";
 import { type Inode, isStored } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf } from "../model/inode_tree.ts";
-import { reserves } from "../model/rules.ts";
+import { reserves, SINCE } from "../model/rules.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -68,7 +68,8 @@ export function remove(
   const intentIds = detach(context, target, inUfs);
   const { editor } = context;
   // The store still has it, so the next listing shows it.
-  if (isAlluxioOnly && isStored(target) && editor.view.rules() >= 11) noteLeft(editor, target);
+  if (isAlluxioOnly && isStored(target) && editor.view.rules() >= SINCE.relisting)
+    noteLeft(editor, target);
   return { value: { kind: "none" }, intentIds };
 }
 

@@ -8,6 +8,7 @@ import type { FileInode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { steadyMsOf } from "../model/journal_time.ts";
 import { persistWaitKey } from "../model/persist_wait_index.ts";
+import { SINCE } from "../model/rules.ts";
 import type { ChangeContext } from "./context.ts";
 
 /** Each persist writes the whole file, so longer ones wait longer: a second per 16 MiB. */
@@ -44,7 +45,7 @@ function aheadOfStore(file: FileInode, storedRevision: number, lengthBytes: numb
 function delayed({ editor, timeMs }: ChangeContext, file: FileInode, leastMs: number): FileInode {
   const { minMs, maxMs, bytesPerMs } = PERSIST_DELAY;
   const byLengthMs = Math.min(maxMs, Math.floor(file.lengthBytes / bytesPerMs));
-  const isSpaced = editor.view.rules() >= 14 && revisionOf(file) > 0;
+  const isSpaced = editor.view.rules() >= SINCE.spacedUploads && revisionOf(file) > 0;
   const costMs = Math.min(maxMs, Math.floor(file.lengthBytes / SPACING_BYTES_PER_MS));
   const spacingMs = isSpaced ? costMs - Math.max(0, timeMs - file.modifiedMs) : 0;
   const fromMs = steadyMsOf(editor.state, timeMs) + Math.max(minMs, byLengthMs, spacingMs, leastMs);

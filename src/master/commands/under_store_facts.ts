@@ -24,7 +24,7 @@ import { isTemporary } from "../model/mount_table.ts";
 import { succeeding } from "../model/node_index.ts";
 import { asLink } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
-import { reserves } from "../model/rules.ts";
+import { reserves, SINCE } from "../model/rules.ts";
 import { pathOfUfs } from "../model/store_paths.ts";
 import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
 import { keepsStoredTimes, noteStored } from "../model/stored_times.ts";
@@ -142,7 +142,7 @@ function loadChild(
     // not loaded yet.
     if (!known.isInUfs)
       editor.put({ ...known, isInUfs: true, persistence: "PERSISTED", isListed: false });
-    else if (known.createdMs === 0 && editor.view.rules() >= 11)
+    else if (known.createdMs === 0 && editor.view.rules() >= SINCE.knownCreationTimes)
       editor.put(withTimes(known, fact.lastModifiedMs));
     return;
   }
@@ -158,7 +158,8 @@ function loadChild(
   const { mode, acl } = isListKept ? former : found;
   const inherited = { isPinned, media, replicationMin, replicationMax, mode, acl };
   const child: NewInode = Object.assign(found, inherited);
-  const isVersion = former?.kind === "file" && child.kind === "file" && editor.view.rules() >= 12;
+  const isVersion =
+    former?.kind === "file" && child.kind === "file" && editor.view.rules() >= SINCE.posix;
   if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
   if (keepsTime && !fact.isDirectory)
     child.extras = Object.assign({}, child.extras, { storedMs: fact.lastModifiedMs });
@@ -252,7 +253,7 @@ export function checkFilePersisted(
   const isGone = file?.kind !== "file" || view.chainOf(fileId) === null;
   // The writer of a replaced file has put it into the store under its name. Without its version, a
   // file of others could be taken for it.
-  const isKnown = isGone && view.rules() >= 11 && ufsFingerprint !== "";
+  const isKnown = isGone && view.rules() >= SINCE.storeVersions && ufsFingerprint !== "";
   if (!isTemporary(tempUfsPath) && !isKnown)
     throw invalid(`${tempUfsPath} is not a temporary file`, "Report the path that was given out");
   if (isGone) return null;
@@ -290,7 +291,7 @@ export function filePersisted(
   if (file === null) {
     const task = editor.view.persistRow(fileId);
     // The file is in a removed directory whose inodes are yet to be deleted.
-    const isGarbage = task?.state === "waiting" && editor.view.rules() >= 11;
+    const isGarbage = task?.state === "waiting" && editor.view.rules() >= SINCE.temporaryCleanup;
     // A repeated report: the rename of the first one is still pending and needs the temporary file.
     if (task?.tempUfsPath === tempUfsPath && !isGarbage)
       return { value: { kind: "inode", id: fileId }, intentIds: [] };
@@ -304,7 +305,7 @@ export function filePersisted(
   editor.putPersist(fileId, { tempUfsPath, state: "committing" });
   const intentIds = bringToUfs(context, queuedVersionOf(file), tempUfsPath);
   // By its version the leader recognizes the file if it has to repeat the rename.
-  const version = editor.view.rules() >= 11 ? { ufsFingerprint } : {};
+  const version = editor.view.rules() >= SINCE.storeVersions ? { ufsFingerprint } : {};
   editor.put({ ...file, ...version, isInUfs: true });
   restartOvertakenCopies(context, editor.file(fileId));
   return { value: { kind: "inode", id: fileId }, intentIds };
@@ -317,7 +318,8 @@ export function fileMoved(
   { ufsFingerprint }: IntentOutcome,
 ): void {
   const file = editor.view.inode(inodeId);
-  if (file?.kind !== "file" || ufsFingerprint === "" || editor.view.rules() < 11) return;
+  if (file?.kind !== "file" || ufsFingerprint === "" || editor.view.rules() < SINCE.storeVersions)
+    return;
   if (file.persistence === "PERSISTED") editor.put({ ...file, ufsFingerprint });
   else if (reserves(editor.view))
     editor.put({ ...file, replaces: file.replaces.map((one) => ({ ...one, ufsFingerprint })) });
@@ -329,7 +331,8 @@ export function fileSettled(
   { refusal, ufsFingerprint }: IntentOutcome,
 ): void {
   const { editor, timeMs } = context;
-  const isCleared = refusal !== null && tempUfsPath !== null && editor.view.rules() >= 11;
+  const isCleared =
+    refusal !== null && tempUfsPath !== null && editor.view.rules() >= SINCE.temporaryCleanup;
   if (isCleared && editor.mounts().holding(tempUfsPath) !== null)
     editor.addIntent({ kind: "remove", ufsPath: tempUfsPath, isRecursive: false }, timeMs);
   const file = editor.view.inode(fileId);
@@ -354,7 +357,9 @@ export function fileSettled(
   if (task !== null)
     editor.putPersist(fileId, { tempUfsPath: next ?? task.tempUfsPath, state: "waiting" });
   const replaces =
-    editor.view.rules() >= 11 ? withCopy(queuedVersionOf(file), ufsFingerprint) : file.replaces;
+    editor.view.rules() >= SINCE.storeVersions
+      ? withCopy(queuedVersionOf(file), ufsFingerprint)
+      : file.replaces;
   editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
 }
 

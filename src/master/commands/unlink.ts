@@ -2,10 +2,12 @@
  * Steps that follow when an inode has lost its name. Pure.
  * @module
  */
+
 import type { InodeId } from "../../base/common/ids.ts";
 import { type Inode, isStored, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
+import { SINCE } from "../model/rules.ts";
 
 /**
  * Marks a directory as not listed, since its under store may have a file that is not shown, as that
@@ -13,11 +15,14 @@ import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
  */
 export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
   const before = editor.directory(directoryId);
-  if (editor.view.rules() >= 12) editor.put({ ...before, childVersion: before.childVersion + 1 });
+  if (editor.view.rules() >= SINCE.concurrentSyncs)
+    editor.put({ ...before, childVersion: before.childVersion + 1 });
   const directory = editor.directory(directoryId);
   if (!directory.isInUfs || !directory.isListed) return;
   editor.put(
-    editor.view.rules() >= 11 ? listedBefore(directory) : { ...directory, isListed: false },
+    editor.view.rules() >= SINCE.relisting
+      ? listedBefore(directory)
+      : { ...directory, isListed: false },
   );
 }
 
@@ -29,7 +34,7 @@ export function noteLeft(editor: NamespaceEditor, child: Inode): void {
   if (isStored(child)) editor.noteStoreChange("evicted", child);
   distrust(editor, child.parentId);
   const directory = editor.directory(child.parentId);
-  if (editor.view.rules() >= 11 && isStored(child) && wasListedBefore(directory))
+  if (editor.view.rules() >= SINCE.relisting && isStored(child) && wasListedBefore(directory))
     editor.put({ ...directory, ufsFingerprint: "" });
 }
 

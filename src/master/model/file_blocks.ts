@@ -11,9 +11,11 @@
  * The blocks of edits have other numbers, which the inode lists (edits/edit_state.ts).
  * @module
  */
+
 import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../base/common/ids.ts";
 import { sequenceOfSerial } from "../../base/common/revisions.ts";
 import type { FileInode } from "./inode.ts";
+import { SINCE } from "./rules.ts";
 
 /** Limit for one file; a client loses at most one with each change of leaders. */
 export const LOST_SEQUENCES_MAX = 1000;
@@ -135,14 +137,14 @@ export function completionInUfs(
   const complete: FileInode = { ...file, ...known };
   const handedOut = Math.min(file.blockCount, blockCount);
   // No number was lost if the last one is right, so missing blocks just were not cached.
-  const mayMiss = rules >= 11 && lastSequence === blockCount - 1;
+  const mayMiss = rules >= SINCE.gapsInBlocks && lastSequence === blockCount - 1;
   const isSound = (sequence: number) => {
     const blockBytes = committed(sequence);
     return blockBytes === null ? mayMiss : blockBytes === lengthAt(complete, sequence);
   };
   let sound = 0;
   while (sound < handedOut && isSound(sound)) sound++;
-  const mayBeShifted = rules >= 11 && !isFromStart;
+  const mayBeShifted = rules >= SINCE.gapsInBlocks && !isFromStart;
   if (mayBeShifted && sound > 0 && sound < blockCount) return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For
   // numbers after it, this cannot be known.

@@ -61,6 +61,7 @@ import {
   STATE_KEY,
   TABLE,
 } from "./row_keys.ts";
+import { SINCE } from "./rules.ts";
 import type { TreeCache } from "./tree_cache.ts";
 import { moveTtlEnd, ttlEndOf } from "./ttl_index.ts";
 import { COUNT_ANEW, UsageEditor, type UsageProgress, usageProgressFor } from "./usage_index.ts";
@@ -277,7 +278,7 @@ export class NamespaceEditor {
   #countChild(parentId: InodeId, difference: number, timeMs: number | null): void {
     const parent = this.directory(parentId);
     const isModified = timeMs !== null && parent.extras?.mtime !== undefined;
-    const isCounted = parent.childVersion === 0 || this.view.rules() < 12;
+    const isCounted = parent.childVersion === 0 || this.view.rules() < SINCE.concurrentSyncs;
     const childVersion = parent.childVersion + (isCounted ? 1 : 0);
     this.put({
       ...(isModified ? withExtras(parent, { mtime: undefined }) : parent),
@@ -325,7 +326,7 @@ export class NamespaceEditor {
   reissue(before: FileInode, complete: FileInode): FileInode {
     const id = fileIdOf(this.takeContainerId());
     const next: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
-    const file = this.view.rules() >= 12 ? succeeding(withoutLinks(complete), next) : next;
+    const file = this.view.rules() >= SINCE.posix ? succeeding(withoutLinks(complete), next) : next;
     this.removeInode(withoutLinks(before));
     this.changes.unlinked.push(before);
     indexNode(this.transaction, file);

@@ -3,22 +3,14 @@
  *
  * Every master must compute the same rows from the same entries, also when it replays old ones, and
  * while two builds run side by side during an update. So a change of what an entry does gets a new
- * rules number, and `view.rules()` tells which number applies at that position in the log:
- *
- * | rules | since then |
- * |---|---|
- * | 0 | as release 0.1.0 |
- * | 11 | commands of kinds 33 to 55 may be in the log, and TTLs that end with DELETE_ALLUXIO; removals and renames name the versions that they may take from the under store; a rollback restores cached files; an entry may have the time of the one before. No release had 1 to 10 |
- * | 12 | commands of kinds 56 and up may be in the log, and inodes may have optional fields; a command that changes an under store is held until the store has done so |
- * | 13 | commands of kinds 64 to 66 may be in the log |
- * | 14 | commands of kinds 67 to 69 may be in the log; the uploads of a file that keeps changing are spaced by its length; a sync keeps a bucket's directory that the cluster has emptied |
- * | 15 | new content drops the S3 headers, metadata and tags that describe the old bytes; the command of kind 97 may be in the log; an entry whose time is far behind sets the time of day back |
- * | 16 | new content keeps S3 metadata such as `git-hash`, and a `Content-Encoding` that its bytes show |
+ * rules number, the feature level, and `view.rules()` tells which applies at that position in the
+ * log. {@link SINCE} names the changes, and command_rules.ts has the level of each command. Release
+ * 0.1.0 has level 0, and no release had 1 to 10.
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
- * raise {@link RULES}, add a row above, and check the number where the rule is applied. A master
- * that does not know the current rules exits with an error that asks for an update.
+ * raise {@link RULES}, add a name to {@link SINCE}, and check it where the rule is applied. A
+ * master that does not know the current rules exits with an error that asks for an update.
  *
  * ```
  * f7                           → u8 version (1), varint: the rules in force
@@ -32,8 +24,81 @@ import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 /** The newest rules that this build knows. */
 export const RULES = 16;
 
+/** The level from which each rule applies. A released entry never changes. */
+export const SINCE = {
+  /** The file of a dead writer is removed. */
+  abandonedFiles: 11,
+  /** One command ends a restore. */
+  atomicRestore: 11,
+  /** A change may depend on what its client has seen or written. */
+  conditionalChanges: 11,
+  /** A persist may be scheduled with a delay. */
+  delayedPersists: 11,
+  /** An entry may have the time of the one before. */
+  equalTimes: 11,
+  /** A TTL that has ended leaves FREE as its inode's action. */
+  freeAsTtlAction: 11,
+  /** A file may be completed although blocks are missing. */
+  gapsInBlocks: 11,
+  /** A leader skips ids that lost entries may have used. */
+  idGaps: 11,
+  /** An inode without a time of creation gets one. */
+  knownCreationTimes: 11,
+  /** Parents that a creation adds have a mode of their own. */
+  parentModes: 11,
+  /** A rename may queue its file for the store. */
+  persistingRenames: 11,
+  /** The root mount may become read-only. */
+  readOnlyRoot: 11,
+  /** A directory is listed again when a stored child has left only the namespace. */
+  relisting: 11,
+  /** A change that the store refuses is rolled back. */
+  rollback: 11,
+  /** Changes name the versions that they may replace or remove in the store. */
+  storeVersions: 11,
+  /** A persist's report or refusal removes its temporary file. */
+  temporaryCleanup: 11,
+  /** Results for retries expire by time. */
+  timedResults: 11,
+  /** A recursive delete may take files that the namespace does not know. */
+  uncheckedRemovals: 11,
+  /** The name of a temporary file has the cluster and the time. */
+  uniqueTemporaries: 11,
+
+  /** A directory may change while it is synced. */
+  concurrentSyncs: 12,
+  /** Sessions, with leases and locks. */
+  leases: 12,
+  /** Links, special files, POSIX attributes, and renames onto directories. */
+  posix: 12,
+  /** A command is applied only after its under store has changed. */
+  reservations: 12,
+
+  /** A new file may get its lease with its first commit. */
+  lazyLeases: 13,
+
+  /** A file may be changed while its writer has it open. */
+  amendments: 14,
+  /** A file whose name others have taken in the store may get another. */
+  conflictNames: 14,
+  /** Attributes of an open file are set with its commit. */
+  deferredAttributes: 14,
+  /** A sync keeps a bucket's directory that the cluster has emptied. */
+  emptiedDirectories: 14,
+  /** The uploads of a file that keeps changing are spaced by its length. */
+  spacedUploads: 14,
+
+  /** New content drops the S3 metadata that describes the old bytes. */
+  droppedMetadata: 15,
+  /** An entry whose time is far behind sets the time of day back. */
+  timeSetBack: 15,
+
+  /** New content keeps other metadata, and an encoding that its bytes show. */
+  keptMetadata: 16,
+} as const;
+
 /** Whether commands are applied only after their under store has changed. */
-export const reserves = (view: { rules(): number }): boolean => view.rules() >= 12;
+export const reserves = (view: { rules(): number }): boolean => view.rules() >= SINCE.reservations;
 
 export const RULES_TABLE = 0xf7;
 const RULES_KEY = Uint8Array.of(RULES_TABLE);

@@ -13,6 +13,7 @@ import type { Call, RenameOptions } from "../model/api.ts";
 import { type Inode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { type Listed, subtree } from "../model/listing.ts";
+import { SINCE } from "../model/rules.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 export class Renames {
@@ -30,10 +31,12 @@ export class Renames {
   ): Promise<void> {
     const { state, loader, unseen, markers, change } = this.#parts;
     const { view } = state;
-    const reach = replacesDirectory && view.rules() >= 12 ? { replacesDirectory } : {};
+    const reach = replacesDirectory && view.rules() >= SINCE.posix ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
       ({ kind, path, dstPath, isOverwrite, ...reach }) as const;
-    const command = commandFor(persists && view.rules() >= 11 ? "renameToPersist" : "rename");
+    const command = commandFor(
+      persists && view.rules() >= SINCE.persistingRenames ? "renameToPersist" : "rename",
+    );
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       const moved = targetOf(view.walk(path));
@@ -72,7 +75,8 @@ export class Renames {
     const replaced = targetOf(state.view.walk(dstPath));
     if (source === null || replaced === null || versionsInStore(replaced).length === 0)
       return false;
-    if (source.persistence !== "NOT_PERSISTED" || state.view.rules() < 11) return false;
+    if (source.persistence !== "NOT_PERSISTED" || state.view.rules() < SINCE.persistingRenames)
+      return false;
     return (await pendingPersistWithin(state, source, pause)) !== null;
   }
 
@@ -82,7 +86,7 @@ export class Renames {
     const inode = targetOf(view.walk(path));
     // Moved or removed since, or queued together with the rename.
     if (inode === null || (inode.kind === "file" && inode.persistence !== "NOT_PERSISTED")) return;
-    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= 11)
+    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= SINCE.persistingRenames)
       return waits.begin(inode.id, 0);
     const schedule = async ({ inode: file }: Listed) => {
       const isCached = file.kind === "file" && file.persistence === "NOT_PERSISTED";

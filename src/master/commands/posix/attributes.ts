@@ -3,6 +3,7 @@
  * on the side. Pure; see commands/context.ts.
  * @module
  */
+
 import { instantOf, SETGID, SETUID, SPECIAL_BITS } from "../../../base/common/posix.ts";
 import { withMode } from "../../model/acl.ts";
 import type { Principal } from "../../model/api.ts";
@@ -25,6 +26,7 @@ import {
 } from "../../model/posix/attributes.ts";
 import { primaryOf, siblingsOf } from "../../model/posix/hard_links.ts";
 import { asksForCopies } from "../../model/replication_index.ts";
+import { SINCE } from "../../model/rules.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -36,7 +38,7 @@ import { withoutSuperseded, withSetTimes } from "./deferred_changes.ts";
 
 type Change = CommandOf<"setPosixAttributes">;
 
-const hasPosixRules = ({ editor }: ChangeContext) => editor.view.rules() >= 12;
+const hasPosixRules = ({ editor }: ChangeContext) => editor.view.rules() >= SINCE.posix;
 const mayUseGroup = ({ isSuperuser, groups }: Principal, group: string) =>
   isSuperuser || groups.includes(group);
 

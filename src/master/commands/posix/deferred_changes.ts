@@ -4,10 +4,12 @@
  * and the later change of each wins. Pure.
  * @module
  */
+
 import { ATTRIBUTE_NAMES, type AttributeName, NEVER_SET } from "../../../base/common/posix.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { withExtras } from "../../model/posix/attributes.ts";
+import { SINCE } from "../../model/rules.ts";
 import type { ChangeContext } from "../context.ts";
 
 type Change = CommandOf<"setPosixAttributes">;
@@ -19,7 +21,8 @@ export function withSetTimes(
   change: Partial<Record<AttributeName | "madeMs", unknown>>,
 ): Inode {
   const known = inode.extras?.setMs;
-  const isOpen = inode.kind === "file" && !inode.isCompleted && editor.view.rules() >= 14;
+  const isOpen =
+    inode.kind === "file" && !inode.isCompleted && editor.view.rules() >= SINCE.deferredAttributes;
   if (known === undefined && !isOpen) return inode;
   const setMs = { ...(known ?? NEVER_SET) };
   if (change.madeMs === undefined)

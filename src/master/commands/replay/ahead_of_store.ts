@@ -3,10 +3,12 @@
  * store follow. Pure; frozen, since old entries are replayed by it.
  * @module
  */
+
 import { type Inode, NO_PARENT, versionsInStore } from "../../model/inode.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { targetOf, type Walk } from "../../model/inode_tree.ts";
 import type { IntentAction, MoveAction } from "../../model/intent.ts";
+import { SINCE } from "../../model/rules.ts";
 import { type ChangeContext, ensureInUfs, ufsPathOf } from "../context.ts";
 import { free, noteAbandoned } from "../unlink.ts";
 
@@ -29,7 +31,7 @@ export function detachAhead(
 ): number[] {
   const takesTree = inUfs === "removeTree" || inUfs === "removeExpired";
   const intentIds: number[] = [];
-  const isNew = editor.view.rules() >= 11;
+  const isNew = editor.view.rules() >= SINCE.storeVersions;
   const hasTree = target.kind === "directory" && target.childCount > 0;
   const isKnownOnly = isNew && takesTree && target.isInUfs && hasTree;
   if (target.kind === "file" && target.replaces.length > 0) {
@@ -66,7 +68,7 @@ export function detachAhead(
  * 11 such a file is removed when its worker reports it, or the store refuses it.
  */
 function removeTemporary(editor: NamespaceEditor, { id }: Inode, timeMs: number): void {
-  if (editor.view.rules() >= 11) return;
+  if (editor.view.rules() >= SINCE.temporaryCleanup) return;
   const task = editor.view.persistRow(id);
   if (task?.state === "waiting")
     editor.addIntent({ kind: "remove", ufsPath: task.tempUfsPath, isRecursive: false }, timeMs);
@@ -123,7 +125,7 @@ function moveOf(
   places: Pick<MoveAction, "inodeId" | "fromUfsPath" | "toUfsPath">,
   replaced: Inode | null,
 ): MoveAction {
-  if (rules < 11) return { kind: "rename", ...places };
+  if (rules < SINCE.storeVersions) return { kind: "rename", ...places };
   if (replaced === null) return { kind: "renameNew", ...places };
   const versions = versionsInStore(replaced);
   return { kind: "renameOverVersions", ...places, versions, isExact: false };
@@ -135,5 +137,5 @@ function isOnlyCached(editor: ChangeContext["editor"], inode: Inode): boolean {
   const isKept = inode.kind === "file" && (inode.isCompleted || inode.replaces.length > 0);
   // It may also refuse a file that is just getting its name there.
   const isArriving = inode.persistence === "TO_BE_PERSISTED";
-  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= 11;
+  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= SINCE.rollback;
 }

@@ -13,6 +13,7 @@ import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts"
 import { type IntentAction, type IntentRow, isMove, type MoveAction } from "../../model/intent.ts";
 import { listedBefore } from "../../model/listed_before.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
+import { SINCE } from "../../model/rules.ts";
 import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
 import type { ChangeContext } from "../context.ts";
 import { toBePersisted } from "../create.ts";
@@ -105,7 +106,7 @@ export function settleApplied(
   if (refusal !== null) {
     undoRefusedChange(context, id, row.action, moves);
     if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
-      row.isTakenBack = view.rules() >= 11;
+      row.isTakenBack = view.rules() >= SINCE.rollback;
       if (row.isTakenBack) redirectLater(editor, id, found.action);
     }
   } else if (isMove(row.action)) {
@@ -134,7 +135,7 @@ function undoRefusedChange(
     case "removeKnown":
     case "removeVersions":
       showAgain(context, action.ufsPath);
-      if (editor.view.rules() >= 11) showCovered(editor, action.ufsPath);
+      if (editor.view.rules() >= SINCE.rollback) showCovered(editor, action.ufsPath);
       break;
     case "rename":
     case "renameNew":
@@ -142,7 +143,7 @@ function undoRefusedChange(
     case "renameOverVersions": {
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
-      if (!isTakenBack && editor.view.rules() >= 11) {
+      if (!isTakenBack && editor.view.rules() >= SINCE.rollback) {
         showAgain(context, action.fromUfsPath);
         showCovered(editor, action.fromUfsPath);
       }

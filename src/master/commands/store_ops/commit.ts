@@ -10,7 +10,7 @@ import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { lastOf } from "../../model/inode_tree.ts";
 import { type HeldEntry, type IntentRow, isMove } from "../../model/intent.ts";
 import { keepRefusal } from "../../model/past_refusals.ts";
-import { reserves } from "../../model/rules.ts";
+import { reserves, SINCE } from "../../model/rules.ts";
 import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
 import { noteStored } from "../../model/stored_times.ts";
 import {
@@ -146,7 +146,7 @@ export function intentsDone(
   const { editor } = context;
   const { view } = editor;
   const isRefused = outcomes.some(({ refusal }) => refusal !== null);
-  const moves = isRefused && view.rules() >= 11 ? directoryMoves(view) : [];
+  const moves = isRefused && view.rules() >= SINCE.rollback ? directoryMoves(view) : [];
   for (const outcome of outcomes) {
     const { id, refusal } = outcome;
     const found = view.intent(id);

@@ -5,6 +5,7 @@
  * `isInUse` says that the last stored child to leave a directory did so through the cluster.
  * @module
  */
+
 import type { InodeId } from "../../../base/common/ids.ts";
 import { parentOf } from "../../../base/common/path.ts";
 import { innerOf } from "../../model/command.ts";
@@ -13,6 +14,7 @@ import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import type { HeldEntry } from "../../model/intent.ts";
 import { withExtras } from "../../model/posix/attributes.ts";
+import { SINCE } from "../../model/rules.ts";
 
 const BUCKET = /^(?!file:|\w*hdfs:)\w+:\/\//;
 
@@ -23,7 +25,8 @@ function setInUse(editor: NamespaceEditor, id: InodeId, isInUse: true | undefine
 
 /** Called when the store has made the change of an entry. */
 export function noteDeparture(editor: NamespaceEditor, { entry, ufsPaths, isExpiry }: HeldEntry) {
-  if (editor.view.rules() < 14 || isExpiry || !BUCKET.test(ufsPaths[0] ?? "")) return;
+  if (editor.view.rules() < SINCE.emptiedDirectories || isExpiry || !BUCKET.test(ufsPaths[0] ?? ""))
+    return;
   // This is how the S3 API deletes. Its clients expect a prefix to go with its last key.
   if (entry.command.kind === "ifUnchanged" && entry.guard === undefined) return;
   const command = innerOf(entry.command);

@@ -28,6 +28,7 @@ import {
 } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
+import { SINCE } from "../../model/rules.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -81,7 +82,7 @@ export class FileEdits {
 
   /** The file's write lease stands for the edit's. Another call replaces the amendment. */
   async amend(call: Call, command: CommandOf<"amendFile">): Promise<EditGrant> {
-    if (this.#parts.state.view.rules() < 14)
+    if (this.#parts.state.view.rules() < SINCE.amendments)
       throw new RockpoolError(
         "UNIMPLEMENTED",
         "Amendments need feature level 14",

@@ -18,6 +18,7 @@ import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
 import { propertyAt } from "../../model/path_properties.ts";
+import { SINCE } from "../../model/rules.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
@@ -234,7 +235,8 @@ export class UfsLoader {
    */
   async syncReplaced(path: Path): Promise<void> {
     const isPersisted = targetOf(this.#walk(path))?.persistence === "PERSISTED";
-    if (isPersisted && this.#parts.state.view.rules() >= 11) await this.ensureLoaded(path, NOW);
+    if (isPersisted && this.#parts.state.view.rules() >= SINCE.storeVersions)
+      await this.ensureLoaded(path, NOW);
   }
 
   /**

@@ -3,20 +3,25 @@
  * older, as during an upgrade. Their workers write to the final name in the under store. Pure.
  * @module
  */
+
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { Path } from "../../../base/common/path.ts";
 import type { Call, CompleteFileOptions } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
+import { SINCE } from "../../model/rules.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 
 export function unleasedCreation(
   view: NamespaceView,
   { file, writeType, parentMode }: CommandOf<"openFile">,
 ): Command {
-  const isKeeping = file.isOverwrite && writeType === "async" && view.rules() >= 11;
+  const isKeeping =
+    file.isOverwrite && writeType === "async" && view.rules() >= SINCE.storeVersions;
   const creation = { kind: isKeeping ? "replaceFile" : "createFile", ...file } as const;
-  return view.rules() < 11 ? creation : { kind: "createWithParents", parentMode, creation };
+  return view.rules() < SINCE.parentModes
+    ? creation
+    : { kind: "createWithParents", parentMode, creation };
 }
 
 /** Limits a change to the file that the client writes, if it says which. */
@@ -25,7 +30,7 @@ export function byWriter(
   { writtenFileId }: Call,
   change: CommandOf<"newBlock" | "completeFile" | "remove">,
 ): Command {
-  if (writtenFileId === undefined || view.rules() < 11) return change;
+  if (writtenFileId === undefined || view.rules() < SINCE.conditionalChanges) return change;
   return { kind: "byWriter", fileId: writtenFileId, change };
 }
 

@@ -6,6 +6,7 @@
  * src/front_ends/s3/attributes.ts has the format).
  * @module
  */
+
 import {
   type ContentChange,
   ENCODING,
@@ -13,6 +14,7 @@ import {
   namesMeasure,
   survivesChange,
 } from "../../../base/common/object_headers.ts";
+import { SINCE } from "../rules.ts";
 
 type Xattr = Readonly<Record<string, Uint8Array>>;
 
@@ -22,7 +24,7 @@ const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 type Change = ContentChange & { readonly rules: number };
 
 function survives(name: string, value: unknown, { rules, isRewrite, encoding }: Change): boolean {
-  if (rules >= 16) return survivesChange(name, value, { isRewrite, encoding });
+  if (rules >= SINCE.keptMetadata) return survivesChange(name, value, { isRewrite, encoding });
   return survivesChange(name, value, { isRewrite }) && !namesMeasure(name);
 }
 
@@ -37,13 +39,15 @@ function surviving([name, value]: [string, unknown], change: Change): [string, u
 
 export function xattrForNewContent(old: Xattr, change: Change): Xattr {
   // The store may get a rewrite only together with later edits.
-  const keepsEncoding = change.rules >= 16 && change.isRewrite !== true;
+  const keepsEncoding = change.rules >= SINCE.keptMetadata && change.isRewrite !== true;
   const kept = Object.entries(old).filter(
     ([name]) => !name.startsWith("rockpool.") || (name === ENCODING && keepsEncoding),
   );
   const fields = fieldsOf(old[OBJECT])
     .filter(([name]) => !OF_BYTES.includes(name))
-    .flatMap((field) => (change.rules >= 15 ? surviving(field, change) : [field]));
+    .flatMap((field) =>
+      change.rules >= SINCE.droppedMetadata ? surviving(field, change) : [field],
+    );
   // One field is the version of the format.
   if (fields.length > 1)
     kept.push([OBJECT, new TextEncoder().encode(JSON.stringify(Object.fromEntries(fields)))]);

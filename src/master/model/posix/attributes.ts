@@ -8,6 +8,7 @@
  * ```
  * @module
  */
+
 import {
   type Instant,
   instantOf,
@@ -18,6 +19,7 @@ import {
 } from "../../../base/common/posix.ts";
 import type { Inode } from "../inode.ts";
 import type { InodeExtras } from "../inode_extras.ts";
+import { SINCE } from "../rules.ts";
 
 export const LINK_XATTR = "rockpool.link";
 export const TIMES_XATTR = "rockpool.times";
@@ -128,6 +130,6 @@ export function attributeFieldsOf(
     group: group ?? null,
     atime: newTime(atime),
     mtime: newTime(mtime),
-    ...(rules >= 14 && madeMs && { madeMs }),
+    ...(rules >= SINCE.deferredAttributes && madeMs && { madeMs }),
   };
 }

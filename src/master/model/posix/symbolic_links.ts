@@ -2,6 +2,7 @@
  * Resolves symbolic links within the namespace, for clients that do not know links. Pure.
  * @module
  */
+
 import { NAME_BYTES_MAX } from "../../../base/common/limits.ts";
 import {
   byteLengthOf,
@@ -14,6 +15,7 @@ import type { Principal } from "../api.ts";
 import type { Inode } from "../inode.ts";
 import { type NamespaceView, targetOf } from "../inode_tree.ts";
 import { EXECUTE, mayAccess, READ } from "../permissions.ts";
+import { SINCE } from "../rules.ts";
 import { isRegularFile, linkTargetOf } from "./attributes.ts";
 import { primaryOf } from "./hard_links.ts";
 
@@ -71,7 +73,7 @@ export function shownAt(view: NamespaceView, principal: Principal, path: Path): 
   const inode = targetOf(view.walk(path));
   if (inode === null) return [];
   const own = [primaryOf(view, inode)];
-  if (linkTargetOf(inode) === null || view.rules() < 12) return own;
+  if (linkTargetOf(inode) === null || view.rules() < SINCE.posix) return own;
   const steps = resolution(view, principal, path);
   for (;;) {
     const { done, value } = steps.next();
