@@ -18,7 +18,7 @@ import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
 import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
 
-await loadLibc().catch(() => null); // the main thread reports that
+loadLibc().catch(() => null); // the main thread reports that
 serveMainThread(
   [PING, PAGE_CRCS, JOIN, READ_PAGES, READ_CACHED_PAGES, WRITE_ANSWER, SHA_256],
   [

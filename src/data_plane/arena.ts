@@ -2,11 +2,11 @@
  * Allocates reference-counted runs of memory, for all threads of a process. Its state is in the
  * shared memory itself, with one entry in each table for every unit:
  *
- *     | lock | free units | first free unit | high-water mark | starts … | lengths … | references … | units … |
+ *     | lock | free units | first free | high water | starts … | lengths … | references … | units … |
  *
- * `starts` has the first unit of the run to which a unit belongs, plus one. A free unit has 0, or -1
- * while it is resident. The other tables count only at that first unit. The lowest run that fits is
- * taken, so the same memory is used again and again, and the system never has to provide the rest.
+ * `starts` has the first unit of the run to which a unit belongs, plus one. A free unit has 0, or
+ * -1 while it is resident. The other tables count only at that first unit. The lowest run that fits
+ * is taken, so the same memory is used again and again, and the system need not provide the rest.
  * @module
  */
 import { invariant } from "../base/common/invariant.ts";
