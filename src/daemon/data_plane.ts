@@ -12,6 +12,7 @@ import { processLimits } from "../base/world/process_limits.ts";
 import { openDataPlane, useDataPlane } from "../data_plane/current_plane.ts";
 import type { DataPlane } from "../data_plane/data_plane.ts";
 import type { ThreadOptions } from "../data_plane/data_thread.ts";
+import { allowRequestThread } from "../data_plane/request_thread.ts";
 import { SCAVENGE_PERIOD_MS, Scavenger } from "../data_plane/scavenger.ts";
 import { DATA_DAEMONS, sizeOf, threadCountWithin } from "../data_plane/sizing.ts";
 import type { DaemonContext } from "./daemon.ts";
@@ -48,6 +49,8 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
       log({ kind: "fewerDataThreads", count: plane.threads.length, reason: messageOf(error) }),
   };
   await plane.startThreads(options, { countMax: allowed.count, isOnDemand });
+  if (kind === "master" && configuration.get(CommonKeys.dataThreads) !== 0 && allowed.count > 0)
+    await allowRequestThread(options);
   await startScavenger(plane).catch((error) =>
     log({ kind: "noNativeCalls", reason: messageOf(error) }),
   );

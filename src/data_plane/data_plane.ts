@@ -48,6 +48,8 @@ export type ThreadStart = {
   readonly countMax?: number;
   /** Whether only the first starts at once. Default: false. */
   readonly isOnDemand?: boolean;
+  /** The result of `buildOf` when the process started. Default: the present one. */
+  readonly build?: string;
 };
 
 export const PAGE_CRCS: Task<[Payload], Uint32Array> = {
@@ -113,7 +115,7 @@ export class DataPlane {
     const count = Math.min(countMax, this.#shared.layout.offsetBytes / REGION_BYTES - 1);
     if (count < 1) return;
     await probeNode(NODE_FEATURES);
-    const build = await buildOf(options.script);
+    const build = start.build ?? (await buildOf(options.script));
     const startOne = async (region: number) => {
       if ((await buildOf(options.script)) !== build)
         throw new Error("Rockpool's files have been replaced since this process started");
@@ -190,7 +192,7 @@ export class DataPlane {
 }
 
 /** An upgrade in place replaces the script. A thread of another build must not start. */
-async function buildOf(script: URL): Promise<string> {
+export async function buildOf(script: URL): Promise<string> {
   return script.protocol === "file:" ? readFile(script, "utf8") : script.href;
 }
 

@@ -1,35 +1,32 @@
 /**
- * One HTTP/1.1 connection for ranged GETs and large PUTs, on any thread. The kernel writes the body
- * of an answer straight into the caller's memory, where Node's client would allocate and copy each
- * 64 KiB twice.
+ * One HTTP/1.1 connection to a bucket, on any thread. It has two kinds of calls:
  *
- * Only the plainest body is taken: with the expected head and length, and no encoding. After any
- * other head the connection is closed.
+ * - `run`, for ranged GETs and parts. The kernel writes the body of an answer straight into the
+ *   caller's memory, where Node's client would allocate and copy each 64 KiB twice. After any other
+ *   head than the expected one the connection is closed.
+ * - `ask`, for requests that are too small to be worth Node's client. They are signed here.
  * @module
  */
 import type { OnReadOpts, Socket } from "node:net";
-import { copyBytes } from "../base/kernels/copy_bytes.ts";
+import { codeOf, messageOf } from "../base/common/errors.ts";
 import { nodeCan, onreadOf } from "../base/world/node_internals.ts";
-import { Payload } from "../data_plane/payload.ts";
+import {
+  type AnswerReader,
+  type Expected,
+  HEAD_END,
+  PlacedReader,
+  type ResponseHead,
+  type WholeAnswer,
+  WholeReader,
+} from "./lean_answers.ts";
+import { type SmallRequest, signed } from "./s3/s3_lean_signer.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
 const IDLE_MS = 4000;
-const HEAD_BYTES_MAX = 16 * 1024;
-export const HEAD_END = "\r\n\r\n";
-const STATUS_LINE = /^HTTP\/1\.1 (\d{3})(?: |$)/;
+const UNSAFE = /[^\t -~]/;
 /** Takes heads, and so most small bodies. Its bytes are consumed before any other read. */
 const SCRATCH = Buffer.allocUnsafeSlow(128 * 1024);
 
-export type ResponseHead = {
-  readonly status: number;
-  readonly headers: ReadonlyMap<string, string>;
-};
-
-/** The answer whose body is taken: its status, and texts that its headers must contain. */
-export type Expected = {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-};
 export type LeanCall = {
   readonly head: string;
   readonly expected: Expected;
@@ -50,68 +47,97 @@ export type LeanAnswer = {
   readonly crcs?: Uint32Array;
 };
 
+export type SmallCall = SmallRequest &
+  Pick<LeanCall, "timeoutMs"> & {
+    /** By the wall clock. A call that has waited longer, as for its thread, is not sent. */
+    readonly sendByMs: number;
+  };
+/** In the form of the errors of Node's client. */
+export type Failure = { readonly code: string; readonly message: string };
+/** Null: nothing was sent. */
+export type SmallOutcome = WholeAnswer | Failure | null;
+
+const HUNG_UP: Failure = { code: "ECONNRESET", message: "socket hang up" };
+const SILENT: Failure = { code: "ETIMEDOUT", message: "the store has not answered in time" };
+const UNREADABLE: Failure = { code: "EPROTO", message: "the answer is no valid HTTP, or too long" };
+const CANCELLED: Failure = { code: "ABORT_ERR", message: "the request was cancelled" };
+
+/** One call at a time. */
 export interface LeanConnection {
   readonly isOpen: boolean;
-  /** One call at a time. */
   run(call: LeanCall, bodies: Bodies): Promise<LeanAnswer>;
+  /** @param body borrowed until the call has resolved */
+  ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome>;
   /** Also ends the running call. */
   close(): void;
 }
 
-type Exchange = Bodies & {
-  readonly expected: Expected;
-  readonly resolve: (answer: LeanAnswer) => void;
+type Exchange = {
+  readonly reader: AnswerReader;
+  readonly pieces: readonly Uint8Array[];
+  readonly resolve: (failure: Failure | null) => void;
   /** The pieces that the socket has taken. */
   sentCount: number;
-  /** The head's bytes so far; null once it is accepted. */
-  headBytes: Buffer | null;
-  head: ResponseHead | null;
-  count: number;
 };
+
+/** Null if a header has other characters than those of ASCII. */
+export function requestHead(
+  method: string,
+  target: string,
+  headers: Readonly<Record<string, string>>,
+): string | null {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
+  lines.unshift(`${method} ${target} HTTP/1.1`);
+  return lines.some((line) => UNSAFE.test(line)) ? null : lines.join("\r\n") + HEAD_END;
+}
 
 export class SocketConnection implements LeanConnection {
   readonly #socket: Socket;
   #exchange: Exchange | null = null;
 
   constructor(connect: (onread: OnReadOpts) => Socket) {
-    const next = () => {
-      const exchange = this.#exchange;
-      const isInPlace = exchange?.headBytes === null && nodeCan("sharedReads");
-      return isInPlace ? Payload.of(exchange.into).bytes.subarray(exchange.count) : SCRATCH;
-    };
-    const onRead = (bytes: Buffer) => {
-      if (this.#exchange === null || !this.#receive(this.#exchange, bytes)) this.close();
-    };
-    this.#socket = connect(onreadOf({ buffer: SCRATCH, next, onRead }));
-    for (const event of ["error", "end", "close", "timeout"]) this.#socket.on(event, this.close);
+    const next = () => (nodeCan("sharedReads") && this.#exchange?.reader.room()) || SCRATCH;
+    this.#socket = connect(onreadOf({ buffer: SCRATCH, next, onRead: this.#receive }))
+      .on("error", (error) => this.#close({ code: codeOf(error), message: messageOf(error) }))
+      .on("timeout", () => this.#close(SILENT))
+      .on("end", () => this.#close(this.#exchange?.reader.endsWithClose ? null : HUNG_UP))
+      .on("close", () => this.#close(HUNG_UP));
   }
 
   get isOpen(): boolean {
     return !this.#socket.destroyed;
   }
 
-  run({ head, expected, timeoutMs }: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
-    return new Promise((resolve) => {
-      const headBytes = SCRATCH.subarray(0, 0);
-      this.#exchange = {
-        pieces,
-        into,
-        expected,
-        resolve,
-        sentCount: 0,
-        headBytes,
-        head: null,
-        count: 0,
-      };
-      this.#socket.ref().setTimeout(timeoutMs).write(head, "latin1");
-      this.#sendPiece(this.#exchange);
-    });
+  async run({ head, expected, timeoutMs }: LeanCall, bodies: Bodies): Promise<LeanAnswer> {
+    const reader = new PlacedReader(expected, bodies.into);
+    await this.#send(Buffer.from(head, "latin1"), bodies.pieces, reader, timeoutMs);
+    return { head: reader.head, count: reader.count };
   }
 
-  readonly close = (): void => {
-    this.#socket.destroy();
-    this.#finish();
-  };
+  async ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome> {
+    const { target, headers } = signed(call, body);
+    const text = requestHead(call.method, target, headers);
+    if (text === null || Date.now() > call.sendByMs || !this.isOpen) {
+      this.#rest();
+      return null;
+    }
+    const head = Buffer.from(text, "latin1");
+    const reader = new WholeReader(call.method === "HEAD");
+    const bytes = body === null ? head : Buffer.concat([head, body]);
+    const failure = await this.#send(bytes, [], reader, call.timeoutMs);
+    return failure ?? reader.answer();
+  }
+
+  readonly close = (): void => this.#close(CANCELLED);
+
+  #send(first: Buffer, pieces: readonly Uint8Array[], reader: AnswerReader, timeoutMs: number) {
+    return new Promise<Failure | null>((resolve) => {
+      const exchange = { reader, pieces: [first, ...pieces], resolve, sentCount: 0 };
+      this.#exchange = exchange;
+      this.#socket.ref().setTimeout(timeoutMs);
+      this.#sendPiece(exchange);
+    });
+  }
 
   /** One at a time: TLS would join those that wait by a copy. */
   #sendPiece(exchange: Exchange): void {
@@ -123,66 +149,30 @@ export class SocketConnection implements LeanConnection {
     });
   }
 
-  /** @returns whether the connection stays open */
-  #receive(exchange: Exchange, bytes: Buffer): boolean {
-    const { headBytes } = exchange;
-    if (!(headBytes ? receiveHead(exchange, headBytes, bytes) : receiveBody(exchange, bytes)))
-      return false;
-    if (exchange.headBytes !== null || exchange.count < exchange.into.length) return true;
+  readonly #receive = (bytes: Buffer): void => {
+    const exchange = this.#exchange;
+    const progress = exchange?.reader.take(bytes) ?? "refused";
+    if (progress === "more") return;
+    if (exchange === null || progress === "refused") this.#close(UNREADABLE);
+    else if (exchange.reader.isLast || exchange.sentCount < exchange.pieces.length)
+      this.#close(null);
+    else {
+      this.#rest();
+      this.#finish(null);
+    }
+  };
+
+  #rest(): void {
     this.#socket.unref().setTimeout(IDLE_MS);
-    this.#finish();
-    const isLast = /close/i.test(exchange.head?.headers.get("connection") ?? "");
-    return !isLast && exchange.sentCount === exchange.pieces.length;
   }
 
-  #finish(): void {
-    this.#exchange?.resolve({ head: this.#exchange.head, count: this.#exchange.count });
+  #close(failure: Failure | null): void {
+    this.#socket.destroy();
+    this.#finish(failure);
+  }
+
+  #finish(failure: Failure | null): void {
+    this.#exchange?.resolve(failure);
     this.#exchange = null;
   }
-}
-
-/** @returns false when the answer is not taken */
-function receiveHead(exchange: Exchange, earlier: Buffer, more: Buffer): boolean {
-  const bytes = earlier.length === 0 ? more : Buffer.concat([earlier, more]);
-  const end = bytes.indexOf(HEAD_END);
-  if (end < 0) {
-    exchange.headBytes = Buffer.from(bytes);
-    return bytes.length < HEAD_BYTES_MAX;
-  }
-  exchange.head = parseHead(bytes.toString("latin1", 0, end));
-  const body = bytes.subarray(end + HEAD_END.length);
-  if (!isExpected(exchange.head, exchange)) return false;
-  exchange.headBytes = null;
-  return receiveBody(exchange, body);
-}
-
-/** @returns false when there are more bytes than expected */
-function receiveBody(exchange: Exchange, bytes: Buffer): boolean {
-  const { into, count } = exchange;
-  if (count + bytes.length > into.length) return false;
-  const isInPlace = bytes.buffer === into.buffer && bytes.byteOffset === into.byteOffset + count;
-  if (!isInPlace) copyBytes(bytes, Payload.of(into).bytes, count);
-  exchange.count += bytes.length;
-  return true;
-}
-
-function parseHead(text: string): ResponseHead {
-  const [statusLine = "", ...lines] = text.split("\r\n");
-  const headers = new Map<string, string>();
-  for (const line of lines) {
-    const colon = line.indexOf(":");
-    const name = line.slice(0, colon).trim().toLowerCase();
-    const value = line.slice(colon + 1).trim();
-    headers.set(name, headers.has(name) ? `${headers.get(name)}, ${value}` : value);
-  }
-  return { status: Number(STATUS_LINE.exec(statusLine)?.[1] ?? 0), headers };
-}
-
-function isExpected({ status, headers }: ResponseHead, { expected, into }: Exchange): boolean {
-  const isPlain =
-    headers.get("content-length") === `${into.length}` && !headers.has("transfer-encoding");
-  const isNamed = Object.entries(expected.headers).every(([name, text]) =>
-    headers.get(name)?.includes(text),
-  );
-  return status === expected.status && isPlain && isNamed;
 }

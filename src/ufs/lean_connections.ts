@@ -1,15 +1,23 @@
 /**
- * A pool of lean connections to one origin (lean_connection.ts). A caller that does not get the
- * answer that it expects asks again with a full client.
+ * A pool of lean connections to one origin (lean_connection.ts).
  * @module
  */
 import { Semaphore } from "../base/world/concurrency.ts";
 import { onAbort } from "../base/world/waiting.ts";
-import { type Bodies, HEAD_END, type LeanAnswer, type LeanConnection } from "./lean_connection.ts";
+import {
+  type Bodies,
+  type LeanAnswer,
+  type LeanConnection,
+  requestHead,
+  type SmallOutcome,
+} from "./lean_connection.ts";
+import type { SmallRequest } from "./s3/s3_lean_signer.ts";
+import type { Confirm } from "./under_file_system.ts";
 
-const UNSAFE = /[^\t -~]/;
 const NO_ANSWER: LeanAnswer = { head: null, count: 0 };
 const NO_BYTES = Buffer.alloc(0);
+/** As long as a proof of leadership (leadership_proof.ts). */
+const CONFIRMED_MS = 100;
 
 export type Outgoing = {
   readonly target: string;
@@ -18,6 +26,13 @@ export type Outgoing = {
   readonly onSend?: () => void;
   /** Texts that the headers of the answer must contain, or its body is not received. */
   readonly expects?: Readonly<Record<string, string>>;
+};
+
+export type Asking = {
+  readonly body?: Uint8Array;
+  readonly signal?: AbortSignal | undefined;
+  /** Called once a connection is free. The request is sent soon after that, or never. */
+  readonly confirm?: Confirm | undefined;
 };
 
 export class LeanConnections {
@@ -42,16 +57,29 @@ export class LeanConnections {
     return this.#slots.run(() => this.#send("PUT", 200, request, { pieces, into: NO_BYTES }));
   }
 
+  ask(request: SmallRequest, { body, signal, confirm }: Asking = {}): Promise<SmallOutcome> {
+    return this.#slots.run(async () => {
+      if (confirm !== undefined) await confirm();
+      if (signal?.aborted) return null;
+      const sendByMs = confirm === undefined ? Infinity : Date.now() + CONFIRMED_MS;
+      const call = { timeoutMs: this.#timeoutMs, sendByMs, ...request };
+      return this.#use(signal, (connection) => connection.ask(call, body ?? null));
+    });
+  }
+
   async #send(method: string, status: number, request: Outgoing, bodies: Bodies) {
-    const lines = Object.entries(request.headers).map(([name, value]) => `${name}: ${value}`);
-    lines.unshift(`${method} ${request.target} HTTP/1.1`);
-    if (request.signal?.aborted || lines.some((line) => UNSAFE.test(line))) return NO_ANSWER;
-    const connection = this.#take();
-    using _ = onAbort(request.signal, () => connection.close());
+    const head = requestHead(method, request.target, request.headers);
+    if (request.signal?.aborted || head === null) return NO_ANSWER;
     request.onSend?.();
     const expected = { status, headers: request.expects ?? {} };
-    const call = { head: lines.join("\r\n") + HEAD_END, expected, timeoutMs: this.#timeoutMs };
-    const answer = await connection.run(call, bodies);
+    const call = { head, expected, timeoutMs: this.#timeoutMs };
+    return this.#use(request.signal, (connection) => connection.run(call, bodies));
+  }
+
+  async #use<T>(signal: AbortSignal | undefined, call: (connection: LeanConnection) => Promise<T>) {
+    const connection = this.#take();
+    using _ = signal && onAbort(signal, () => connection.close());
+    const answer = await call(connection);
     if (connection.isOpen) this.#idle.push(connection);
     return answer;
   }

@@ -23,9 +23,10 @@ import { WorkerControl } from "../../src/network/proto/gen/rockpool_internal.ts"
 import { type Credentials, openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { type ReadMessageInit, readBlockCall } from "../../src/network/rpc/read_messages.ts";
 import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
-import type { LeanConnection } from "../../src/ufs/lean_connection.ts";
+import type { LeanConnection, SmallOutcome } from "../../src/ufs/lean_connection.ts";
 import { LeanConnections } from "../../src/ufs/lean_connections.ts";
-import { directConnector, s3Agents } from "../../src/ufs/s3/s3_agents.ts";
+import { directConnectors, s3Agents } from "../../src/ufs/s3/s3_agents.ts";
+import { ThreadConnection } from "../../src/ufs/thread_connection.ts";
 import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
 import { type Fixture, until, withWorker } from "../../src/worker/worker_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -204,7 +205,8 @@ describe("a worker with data threads", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => server.close().closeAllConnections());
     const { port } = server.address() as AddressInfo;
-    const connect = directConnector(s3Agents(1).httpAgent, "127.0.0.1", port) ?? assert.fail();
+    const connect =
+      directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port)?.bulk ?? assert.fail();
     const made: LeanConnection[] = [];
     const pool = new LeanConnections(() => made[made.push(connect()) - 1] as LeanConnection, 1, 0);
     const request = { target: "/", headers: { host: "h" }, signal: undefined };
@@ -225,6 +227,36 @@ describe("a worker with data threads", () => {
     assert.equal((await pool.get(request, shared.bytes)).count, part.length);
     shared.release();
     assert.ok(dataPlane().pool.freeBytes >= freeBytes);
+  });
+
+  test("signs and sends small requests, and tells whether a failed one may have left", async (t) => {
+    const aborter = new AbortController();
+    const server = createServer(async (request, response) => {
+      const body = Buffer.concat(await request.toArray());
+      if (request.url === "/silent") aborter.abort();
+      else if (request.url === "/lost") request.socket.destroy();
+      else response.writeHead(409, { by: request.headers.authorization }).end(body);
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close().closeAllConnections());
+    const { port } = server.address() as AddressInfo;
+    const connect = directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port)?.small;
+    assert.ok(connect?.() instanceof ThreadConnection);
+    const pool = new LeanConnections(connect, 1, 0);
+    const login = { region: "r", accessKeyId: "id", secretAccessKey: "s", clockOffsetMs: 0 };
+    const body = content.subarray(0, 100_000);
+    const ask = (path: string, more = {}) =>
+      pool.ask(
+        { method: "PUT", path, query: "", headers: { host: "h" }, login },
+        { body, ...more },
+      );
+    const codeOf = (outcome: SmallOutcome) => outcome && "code" in outcome && outcome.code;
+    assert.equal(codeOf(await ask("/lost")), "ECONNRESET");
+    assert.equal(codeOf(await ask("/silent", { signal: aborter.signal })), "ABORT_ERR");
+    assert.equal(await ask("/ä"), null);
+    const answer = await ask("/");
+    assert.ok(answer !== null && "status" in answer && body.equals(answer.body));
+    assert.match(`${answer.status} ${answer.headers.get("by")}`, /^409 AWS4-HMAC-SHA256 /);
   });
 
   test("tells members, other clients with TLS and plain ones apart", async (t) => {

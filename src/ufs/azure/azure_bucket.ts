@@ -23,7 +23,7 @@ import { orNull } from "../../base/common/or_null.ts";
 import { forEachLimited } from "../../base/world/concurrency.ts";
 import { sleep } from "../../base/world/waiting.ts";
 import { formerEtagsOf, withEtag } from "../s3/former_etags.ts";
-import type { NewPart, ObjectBucket, Removal, S3Part } from "../s3/s3_client.ts";
+import type { NewPart, ObjectBucket, Removal, S3Part, Sending } from "../s3/s3_client.ts";
 import { LEASED, rangeIgnored, S3Error, versionChanged } from "../s3/s3_errors.ts";
 import { exists, folderOf, IN_THE_WAY } from "../s3/s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "../s3/s3_listing.ts";
@@ -258,8 +258,9 @@ export class AzureBucket implements ObjectBucket {
     maker: string,
     replaces: Replaces = "nothing",
     _headers?: unknown,
-    abortSignal?: AbortSignal,
+    { signal: abortSignal, confirm }: Sending = {},
   ): Promise<string> {
+    await confirm?.();
     const options = { metadata: { [MAKER]: maker }, conditions: conditionOf(replaces) };
     return this.#upload(
       key,

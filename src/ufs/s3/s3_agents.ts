@@ -8,6 +8,8 @@ import type { Agent as HttpAgent } from "node:http";
 import type { AgentOptions, RequestOptions } from "node:https";
 import { isIP, type OnReadOpts, type Socket } from "node:net";
 import { dataPlane } from "../../data_plane/current_plane.ts";
+import { slotForRequests } from "../../data_plane/request_thread.ts";
+import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
 import { type LeanConnection, SocketConnection } from "../lean_connection.ts";
@@ -15,7 +17,7 @@ import { connectOnThread, type StoreAddress, trusting } from "../store_sockets.t
 import { ThreadConnection } from "../thread_connection.ts";
 
 /** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
-export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
+export function directConnectors(agent: HttpAgent, host: string, port: number | undefined) {
   if (!(agent instanceof ThreadedPlainAgent || agent instanceof ThreadedSecureAgent)) return null;
   const place =
     agent instanceof ThreadedSecureAgent
@@ -25,10 +27,11 @@ export function directConnector(agent: HttpAgent, host: string, port: number | u
     const options = { ...place, noDelay: true, onread };
     return agent.createConnection(options);
   };
-  return (): LeanConnection => {
-    const slot = dataPlane().threadPool?.forConnection();
-    if (slot === undefined) return new SocketConnection(connect);
-    return new ThreadConnection(slot, agent.addressOf(place));
+  const on = (slot: ThreadSlot | undefined): LeanConnection =>
+    slot ? new ThreadConnection(slot, agent.addressOf(place)) : new SocketConnection(connect);
+  return {
+    bulk: () => on(dataPlane().threadPool?.forConnection()),
+    small: () => on(slotForRequests()),
   };
 }
 

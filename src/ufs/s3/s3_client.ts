@@ -12,7 +12,11 @@
 
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
+import type {
+  CopyObjectCommandInput,
+  CreateMultipartUploadCommandInput,
+  PutObjectCommand,
+} from "@aws-sdk/client-s3";
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { cannotEncrypt, type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
@@ -24,7 +28,7 @@ import {
   taggingOf,
 } from "../../base/common/object_headers.ts";
 import { orNull } from "../../base/common/or_null.ts";
-import type { Confirm } from "../under_file_system.ts";
+import type { Confirm, UfsConfirming } from "../under_file_system.ts";
 import { copyAnnotation, listAnnotations } from "./s3_annotations.ts";
 import {
   etagsIn,
@@ -45,6 +49,7 @@ import {
 } from "./s3_header_fields.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
+import type { Changing, PutInput } from "./s3_lean_changes.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { StoreFeature } from "./s3_mode.ts";
@@ -89,6 +94,8 @@ export type ObjectBucket = Omit<
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
+
+export type Sending = UfsConfirming & { readonly signal?: AbortSignal };
 
 type CopyFields = Partial<CopyObjectCommandInput>;
 
@@ -220,11 +227,31 @@ export class S3Bucket {
     headers = NO_HEADERS,
   ): Promise<void> {
     const input = { ...this.#key(key), ...this.#sealed(), ...headerFields(headers, this.traits) };
-    await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      this.#integrity.objects.send(bytes, (body, prepared) =>
-        client.send(prepared(confirmed(new sdk.PutObjectCommand({ ...input, ...body }), confirm))),
-      ),
-    );
+    await this.#put("write", input, bytes, { confirm, isRepeatable: true });
+  }
+
+  /** @returns the etag; "" when the store tells none */
+  #put(verb: string, input: PutInput, bytes: Uint8Array, how: Changing): Promise<string> {
+    const { confirm, signal, isRepeatable = false } = how;
+    const integrity = this.#integrity.objects;
+    return this.#call(`${verb} ${this.#at(input.Key)}`, ({ sdk, client, once, changes }) => {
+      const send = (command: PutObjectCommand) =>
+        (isRepeatable ? client : once).send(
+          confirmed(command, confirm),
+          signal && { abortSignal: signal },
+        );
+      const bySdk = async () => {
+        const { ETag } = await integrity.send(
+          bytes,
+          (body, prepared) => send(prepared(new sdk.PutObjectCommand({ ...input, ...body }))),
+          isRepeatable,
+        );
+        return bare(ETag);
+      };
+      return integrity.isSmall(bytes)
+        ? changes.put(input, { body: bytes, ...how }, bySdk)
+        : bySdk();
+    });
   }
 
   /**
@@ -239,7 +266,7 @@ export class S3Bucket {
     maker: string,
     replaces: Replaces = "nothing",
     headers = NO_HEADERS,
-    abortSignal?: AbortSignal,
+    sending: Sending = {},
   ): Promise<string> {
     const fields = headerFields(headers, this.traits);
     const input = {
@@ -249,18 +276,7 @@ export class S3Bucket {
       ...fields,
       Metadata: { ...fields.Metadata, [MAKER]: maker },
     };
-    const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
-      this.#integrity.objects.send(
-        bytes,
-        (body, prepared) =>
-          once.send(
-            prepared(new sdk.PutObjectCommand({ ...input, ...body })),
-            abortSignal && { abortSignal },
-          ),
-        false,
-      ),
-    );
-    return bare(ETag);
+    return this.#put("make", input, bytes, sending);
   }
 
   /**
@@ -463,11 +479,18 @@ export class S3Bucket {
 
   /** Removes an object. No error when there is none. */
   async remove(key: string, confirm?: Confirm): Promise<void> {
-    await orNull(
-      this.#call(`remove ${this.#at(key)}`, ({ sdk, client }) =>
-        client.send(confirmed(new sdk.DeleteObjectCommand(this.#key(key)), confirm)),
-      ),
+    await this.#delete(key, undefined, { confirm, isRepeatable: true });
+  }
+
+  /** No error when there is no such object. */
+  #delete(key: string, IfMatch: string | undefined, how: Changing): Promise<unknown> {
+    const removal = this.#call(`remove ${this.#at(key)}`, ({ sdk, client, once, changes }) =>
+      changes.remove(key, IfMatch, how, async () => {
+        const command = new sdk.DeleteObjectCommand({ ...this.#key(key), IfMatch });
+        await (how.isRepeatable ? client : once).send(confirmed(command, how.confirm));
+      }),
     );
+    return orNull(removal);
   }
 
   /**
@@ -488,25 +511,18 @@ export class S3Bucket {
 
   /** As `removeSeen`, by one request that is not repeated. */
   async removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
-    const ask = (condition: { readonly IfMatch?: string }) =>
-      orNull(
-        this.#call(`remove ${this.#at(key)}`, ({ sdk, once }) =>
-          once.send(
-            confirmed(new sdk.DeleteObjectCommand({ ...this.#key(key), ...condition }), confirm),
-          ),
-        ),
-      ).then(() => true);
+    const ask = (ifMatch?: string) => this.#delete(key, ifMatch, { confirm }).then(() => true);
     if (this.#removalConditions.isUsed && etag !== "")
       try {
-        return await ask({ IfMatch: `"${etag}"` });
+        return await ask(`"${etag}"`);
       } catch (error) {
         if (error instanceof S3Error && error.http === 412) return false;
         if (!isUnknownCall(error)) throw error;
-        await ask({});
+        await ask();
         this.#removalConditions.avoid(error);
         return true;
       }
-    return ask({});
+    return ask();
   }
 
   /**

@@ -186,17 +186,37 @@ export function errorOfObject({ Code = "", Message = "" }: ObjectError): unknown
   return { name: Code, message: Message, $metadata: { httpStatusCode } };
 }
 
+const fieldIn = (body: string, name: string) =>
+  new RegExp(`<${name}>([^<]+)<`).exec(body)?.[1]?.trim();
+
+/** The error of an answer with another status than 2xx, in the form of the SDK's. */
+export function errorOfStatus(httpStatusCode: number, body: string): Error {
+  const name = fieldIn(body, "Code") ?? (httpStatusCode === 404 ? "NotFound" : "");
+  const error = new Error(unescaped(fieldIn(body, "Message") ?? ""));
+  return Object.assign(error, { name, $metadata: { httpStatusCode } });
+}
+
+/** Whether an error of the SDK has nothing to do with its request. */
+export const isPassingError = (error: unknown) => PASSING.test(reasonOf(error).code);
+
+/** Headers of an object, or of a store itself. No store sends all of them. */
+const HEADER_OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
+
+export function isProxyPage(headers: ReadonlyMap<string, string>): boolean {
+  const isPage = /^text\/html\b/i.test(headers.get("content-type") ?? "");
+  return isPage && ![...headers.keys()].some((name) => HEADER_OF_STORE.test(name));
+}
+
 /**
  * The error of an answer that has the status 200 and no result, in the form of the SDK's. An
  * unknown code is a refusal, unless it blames the store.
  */
 export function errorOfAnswer(body: string): Error {
-  const field = (name: string) => new RegExp(`<${name}>([^<]+)<`).exec(body)?.[1]?.trim();
-  const code = field("Code") ?? "";
+  const code = fieldIn(body, "Code") ?? "";
   const isRefusal =
     code !== "" && !(code in STATUS_OF_CODE) && !OF_STORE.test(code) && !PASSING.test(code);
   const error = new Error(
-    unescaped(field("Message") ?? "an answer with the status 200 and no result"),
+    unescaped(fieldIn(body, "Message") ?? "an answer with the status 200 and no result"),
   );
   return Object.assign(error, { name: code, $metadata: { httpStatusCode: isRefusal ? 409 : 503 } });
 }

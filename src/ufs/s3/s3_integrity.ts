@@ -63,6 +63,11 @@ export class BodyIntegrity {
     this.#signing = new StoreMode<Signing>(`${subject}Payload`, "unproven", onChange);
   }
 
+  /** Whether a body may go with a CRC-32C and a signature that are computed in one go. */
+  isSmall({ length }: Uint8Array): boolean {
+    return length < BODY_BYTES_MIN && this.#checksum.value === "crc32c";
+  }
+
   /** Whether a payload with a CRC-32C may be unsigned over TLS. */
   get mayBeUnsigned(): boolean {
     return this.#signing.value === "unsigned";

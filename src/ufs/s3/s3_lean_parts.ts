@@ -9,15 +9,14 @@
 import type { S3Client, UploadPartCommandOutput } from "@aws-sdk/client-s3";
 import { ENCRYPTION } from "../../base/common/object_headers.ts";
 import { uriEncode } from "../../base/common/uri_encode.ts";
-import type { ResponseHead } from "../lean_connection.ts";
+import type { ResponseHead } from "../lean_answers.ts";
 import { type BodyIntegrity, UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
-import { BODY_HASH } from "./s3_lean_signer.ts";
+import { BODY_CRC, BODY_HASH, signed } from "./s3_lean_signer.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
-import { type Sent, type Template, Templates } from "./s3_template.ts";
+import { onAccepted, type Template, type Templates } from "./s3_template.ts";
 import type { UploadBody } from "./upload_body.ts";
 
-const CRC = "x-amz-checksum-crc32c";
-/** Statuses that may blame a request's form, if the SDK's succeeds. 0 is that of HTTP/1.0. */
+/** Statuses that may blame a request's form, if the SDK's succeeds. 0 is that of no HTTP. */
 const REFUSALS = [0, 400, 403, 405, 411, 501];
 /** A timeout or a damaged body gets 400, too. So it takes this many refusals in a row. */
 const REFUSALS_MAX = 2;
@@ -42,26 +41,20 @@ export class LeanParts {
   /** Each part would be sent twice to a store that takes only those of the SDK. */
   readonly #direct: StoreFeature;
 
-  constructor(client: S3Client, onRequest = () => {}, onModeChange?: OnModeChange) {
+  constructor(
+    client: S3Client,
+    templates: Templates,
+    onRequest = () => {},
+    onModeChange?: OnModeChange,
+  ) {
     this.#direct = new StoreFeature("directParts", onModeChange);
-    this.#templates = new Templates(client);
+    this.#templates = templates;
     this.#onRequest = onRequest;
-    client.middlewareStack.add(
-      (next, { commandName }) =>
-        async (args) => {
-          const result = await next(args);
-          if (commandName === "UploadPartCommand")
-            this.#learn(args.request as Sent, args.input as { Key?: string });
-          return result;
-        },
-      { step: "deserialize", name: "partLearner", priority: "high" },
-    );
-  }
-
-  #learn(sent: Sent, { Key }: { readonly Key?: string }): void {
-    if (!(CRC in sent.headers)) return;
-    this.#template ??= this.#templates.of(sent, Key);
-    this.#isSecure = sent.protocol === "https:";
+    onAccepted(client, /^UploadPartCommand$/, (sent, key) => {
+      if (!(BODY_CRC in sent.headers)) return;
+      this.#template ??= templates.of(sent, key);
+      this.#isSecure = sent.protocol === "https:";
+    });
   }
 
   async send(part: LeanPart, integrity: BodyIntegrity, bySdk: () => Promise<Answer>) {
@@ -73,7 +66,7 @@ export class LeanParts {
     const ETag = head?.status === 200 ? head.headers.get("etag") : undefined;
     if (head === null || ETag === undefined) return this.#repeat(template, head, bySdk);
     this.#refusalCount = 0;
-    const isEchoed = head.headers.get(CRC) === (await part.body.crc32c());
+    const isEchoed = head.headers.get(BODY_CRC) === (await part.body.crc32c());
     if (this.#isSecure && !integrity.noteAnswer(isUnsigned, isEchoed)) return bySdk();
     return { ETag, ServerSideEncryption: head.headers.get(ENCRYPTION) };
   }
@@ -91,18 +84,18 @@ export class LeanParts {
   async #put(template: Template, part: LeanPart, isUnsigned: boolean) {
     const { key, uploadId, number, body, signal } = part;
     if (template.direct === null) return null;
-    const { target, headers } = await this.#templates.signed(template, {
+    const filled = await this.#templates.filled(template, {
       method: "PUT",
       key,
       query: `partNumber=${number}&uploadId=${uriEncode(uploadId)}&x-id=UploadPart`,
       headers: {
         "content-length": `${body.length}`,
-        [CRC]: await body.crc32c(),
+        [BODY_CRC]: await body.crc32c(),
         [BODY_HASH]: isUnsigned ? UNSIGNED_PAYLOAD : await body.sha256(),
       },
     });
     const pieces = body.pieces.map(({ bytes }) => bytes);
-    const request = { target, headers, signal, onSend: this.#onRequest };
-    return (await template.direct.put(request, pieces)).head;
+    const request = { ...signed(filled, null), signal, onSend: this.#onRequest };
+    return (await template.direct.parts.put(request, pieces)).head;
   }
 }

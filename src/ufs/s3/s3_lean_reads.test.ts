@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { S3Bucket } from "./s3_client.ts";
 import { FakeS3 } from "./s3_fixture.ts";
-import { type LeanRequest, LeanSigner } from "./s3_lean_signer.ts";
+import { type LeanRequest, sign } from "./s3_lean_signer.ts";
 import { pageOf } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import { load } from "./s3_loading.ts";
@@ -35,7 +35,6 @@ test("the digest of a page ignores its tokens, and nothing else", () => {
 });
 
 test("signatures equal the SDK's, also after the keys or the day have changed", async () => {
-  const signer = new LeanSigner("r");
   for (const [secretAccessKey, nowMs] of [
     ["one", 0],
     ["two", 0],
@@ -52,13 +51,13 @@ test("signatures equal the SDK's, also after the keys or the day have changed", 
       method: "GET",
       path: "/b/a%20b",
       query: "p=%2F",
-      headers: { host: "h", range: "bytes=0-1" },
+      headers: { host: "h", range: "bytes=0-1", "cache-control": "x", "x-amz-meta-a": " b  c" },
     };
     const expected = await (await client.config.signer()).sign(
       { ...request, protocol: "http:", hostname: "h", query: { p: "/" } },
       { signingDate: new Date(nowMs) },
     );
-    signer.sign(request, credentials, nowMs);
+    sign(request, { ...credentials, region: "r", clockOffsetMs: 0 }, nowMs);
     assert.deepEqual(request.headers, expected.headers);
   }
 });

@@ -7,16 +7,19 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { RockpoolError } from "../../base/common/errors.ts";
+import { startRequestThread } from "../../data_plane/request_thread.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
-import { errorOfAnswer } from "./s3_errors.ts";
+import { errorOfAnswer, isProxyPage } from "./s3_errors.ts";
+import { LeanChanges } from "./s3_lean_changes.ts";
 import { LeanParts } from "./s3_lean_parts.ts";
 import { LeanReads } from "./s3_lean_reads.ts";
 import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
 import { widenListings } from "./s3_short_listings.ts";
+import { Templates } from "./s3_template.ts";
 import { retryWhileThrottled } from "./s3_throttling.ts";
 import type { S3Options } from "./s3_types.ts";
 
@@ -30,6 +33,7 @@ export type Loaded = {
   /** Null where the store has a signer of its own. */
   readonly lean: LeanReads | null;
   readonly parts: LeanParts;
+  readonly changes: LeanChanges;
   readonly clock: StoreClock;
 };
 
@@ -55,8 +59,6 @@ const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 /** The name of the first element of a document. */
 const ROOT = /<(?:\w+:)?(\w+)/;
 const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
-/** Headers of an object, or of a store itself. No store sends all of them. */
-const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
 /** The first call blocks the event loop for some tenths of a second. */
 export function loadSdk(): Promise<{ readonly s3: typeof s3 }> {
@@ -65,7 +67,7 @@ export function loadSdk(): Promise<{ readonly s3: typeof s3 }> {
 }
 
 export async function load(options: S3Options): Promise<Loaded> {
-  const { s3: sdk } = await loadSdk();
+  const [{ s3: sdk }] = await Promise.all([loadSdk(), startRequestThread()]);
   const { dialect = null, onRequest } = options;
   const endpoint = options.endpoint ?? (await (await setup()).overlookedEndpoint());
   const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
@@ -95,14 +97,17 @@ export async function load(options: S3Options): Promise<Loaded> {
   if (attemptsMax > 1) retryWhileThrottled(client);
   const clock = new StoreClock();
   readDates(client, clock);
-  const lean = dialect?.sign ? null : new LeanReads(client, clock, onRequest, options.onModeChange);
+  const templates = new Templates(client);
+  const listeners = [onRequest, options.onModeChange] as const;
   return {
     sdk,
     client,
     once,
     clock,
-    lean,
-    parts: new LeanParts(client, onRequest, options.onModeChange),
+    lean: dialect?.sign ? null : new LeanReads(client, templates, clock, ...listeners),
+    parts: new LeanParts(client, templates, ...listeners),
+    // A dialect has other conditions, so its requests teach nothing.
+    changes: new LeanChanges(dialect === null ? [client, once] : [], templates, ...listeners),
   };
 }
 
@@ -173,11 +178,6 @@ function dropBucketFromPath(request: Unsigned): void {
   request.path = request.path.replace(/^\/[^/]*\/?/, "/");
 }
 
-function isProxyPage({ headers }: Answer): boolean {
-  const isPage = /^text\/html\b/i.test(headers["content-type"] ?? "");
-  return isPage && !Object.keys(headers).some((name) => OF_STORE.test(name));
-}
-
 /**
  * Turns an answer with the status 200 into a failure unless its body is a result. A store may send
  * the status before it begins to work, and a proxy may send a page of its own. The SDK takes any
@@ -196,7 +196,7 @@ function noticeErrors(client: Client): void {
           throw new RockpoolError("UNIMPLEMENTED", "The store does not know this call");
         }
         if (!ANSWERED_IN_XML.test(commandName)) {
-          if (!isProxyPage(response)) return result;
+          if (!isProxyPage(new Map(Object.entries(response.headers)))) return result;
           response.body.destroy();
           throw errorOfAnswer("");
         }

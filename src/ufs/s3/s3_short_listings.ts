@@ -11,9 +11,13 @@ const WIDE_KEYS = 10_000;
 /** Calls for so few keys only ask whether there are any. */
 const PROBE_KEYS = 2;
 
-export function endsListingsEarly(response: unknown): boolean {
-  const { headers } = response as { headers: Record<string, string> }; // as in Node
-  return headers["server"]?.startsWith("SeaweedFS") === true;
+/** The header `Server` of an answer that the SDK has got. */
+export function serverOf(response: unknown): string | undefined {
+  return (response as { headers: Record<string, string> }).headers["server"]; // as in Node
+}
+
+export function endsListingsEarly(server: string | undefined): boolean {
+  return server?.startsWith("SeaweedFS") === true;
 }
 
 export function widenListings(client: S3Client): void {
@@ -26,7 +30,7 @@ export function widenListings(client: S3Client): void {
         const isProbe = (input.MaxKeys ?? 0) <= PROBE_KEYS;
         if (isProbe || !isSeaweed) {
           const result = await next(args);
-          isSeaweed ||= endsListingsEarly(result.response);
+          isSeaweed ||= endsListingsEarly(serverOf(result.response));
           const hasMore = "IsTruncated" in result.output && result.output.IsTruncated === true;
           if (!isSeaweed || (isProbe && hasMore)) return result;
         }

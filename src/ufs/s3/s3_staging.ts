@@ -168,9 +168,9 @@ export class Publication {
     const staged = this.#staged;
     if (staged.kind === "held")
       return staged.put({ headers, ...orderFor(this.#key, replaces) }, confirm);
-    await confirm?.();
     if (staged.kind === "inline")
-      return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces, headers);
+      return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces, headers, { confirm });
+    await confirm?.();
     const parts = staged.etags.map((etag, at) => ({ number: at + 1, etag }));
     const upload = { uploadId: staged.uploadId, parts, maker, replaces };
     return this.#bucket.complete(this.#key, upload, confirm).catch((error) => this.#ifVoid(error));

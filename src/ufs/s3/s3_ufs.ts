@@ -504,7 +504,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       key,
       conditionIn(order),
       order.headers,
-      signal,
+      { signal },
     );
   }
 

@@ -9,6 +9,7 @@ import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Gatherer } from "../../data_plane/gatherer.ts";
 import { Payload, releaseAll } from "../../data_plane/payload.ts";
 import type { Task } from "../../data_plane/thread_protocol.ts";
+import { base64OfCrc } from "./s3_lean_signer.ts";
 
 /** Shorter pieces are copied together, since each costs a write. */
 const KEPT_BYTES_MIN = 4 * PAGE_BYTES;
@@ -68,9 +69,7 @@ export class UploadBody {
     let crc = 0;
     for (const piece of this.pieces)
       crc = plane.kernel.combineCrcs(await plane.crcsOf(piece), piece.length, crc);
-    const digest = Buffer.alloc(4);
-    digest.writeUInt32BE(crc);
-    return digest.toString("base64");
+    return base64OfCrc(crc);
   }
 
   /** In hex. A data thread computes it, or else one of Node's own. */
