@@ -13,6 +13,9 @@ export type Path = string & { readonly __path: true };
 export const ROOT_PATH = "/" as Path;
 
 const utf8 = new TextEncoder();
+/** Names of ASCII, none of which begins with a dot. No longer than a name, it meets all limits. */
+const PLAIN_PATH = /^(?:\/[ -\-0-~][ -.0-~]*)+$/;
+const SLASH = "/".charCodeAt(0);
 
 function refuse(input: string, why: string, remedy: string): never {
   const shown = visible(input.length > 120 ? `${input.slice(0, 117)}...` : input);
@@ -25,6 +28,7 @@ function refuse(input: string, why: string, remedy: string): never {
  * path beyond the limits
  */
 export function parsePath(input: string): Path {
+  if (input.length <= NAME_BYTES_MAX && PLAIN_PATH.test(input)) return input as Path;
   if (!input.startsWith("/")) refuse(input, "it is not absolute", "Begin the path with a slash");
   if (input.includes("\0")) refuse(input, "it contains a NUL character", "Remove the character");
   // UTF-8 has no bytes for it: it would become U+FFFD, and name another file.
@@ -74,5 +78,11 @@ export function childOf(parent: Path, name: string): Path {
 
 /** True when `path` is `ancestor` or lies below it. */
 export function isWithin(ancestor: Path, path: Path): boolean {
-  return ancestor === "/" || path === ancestor || path.startsWith(`${ancestor}/`);
+  return ancestor === "/" || beginsWithNames(path, ancestor);
+}
+
+/** Whether a path or URI is `start`, or goes on after that with a slash. */
+export function beginsWithNames(text: string, start: string): boolean {
+  if (text.length <= start.length) return text === start;
+  return text.charCodeAt(start.length) === SLASH && text.startsWith(start);
 }

@@ -7,8 +7,17 @@
  */
 import { RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { isWithin, nameOf, namesOf, type Path, parsePath } from "../../base/common/path.ts";
 import {
+  beginsWithNames,
+  childOf,
+  isWithin,
+  nameOf,
+  namesOf,
+  type Path,
+  parsePath,
+} from "../../base/common/path.ts";
+import {
+  type CanonicalLocation,
   canonicalLocation,
   isLocationWithin,
   locationsOverlap,
@@ -25,7 +34,7 @@ export type MountedPath = { readonly mount: MountRow; readonly ufsPath: string }
  * authority).
  */
 export function trimUfsUri(uri: string): string {
-  return uri.replace(/\/+$/, "");
+  return uri.endsWith("/") ? uri.replace(/\/+$/, "") : uri;
 }
 
 function below(path: Path, ancestor: string): string {
@@ -39,7 +48,7 @@ export function ufsParentOf(ufsPath: string): string {
 }
 
 export function isUfsWithin(ancestor: string, ufsPath: string): boolean {
-  return ufsPath === ancestor || ufsPath.startsWith(`${ancestor}/`);
+  return beginsWithNames(ufsPath, ancestor);
 }
 
 /** The properties to open a mount's store with; null for the root mount, see MountedUfs. */
@@ -71,10 +80,12 @@ export class MountTable {
   readonly rows: readonly MountRow[];
   /** Their locations without trailing slashes. */
   readonly #places: ReadonlyMap<MountRow, string>;
+  readonly #roots: ReadonlyMap<MountRow, CanonicalLocation>;
 
   constructor(rows: readonly MountRow[]) {
     this.rows = rows;
     this.#places = new Map(rows.map((row) => [row, trimUfsUri(row.ufsUri)]));
+    this.#roots = new Map(rows.map((row) => [row, canonicalLocation(row.ufsUri)]));
   }
 
   /** The innermost mount of a path. */
@@ -119,8 +130,8 @@ export class MountTable {
   /** The mount whose store contains a location; null when it was unmounted since. */
   holding(ufsPath: string): MountRow | null {
     const place = trimUfsUri(ufsPath);
-    const holds = ({ ufsUri }: MountRow) => isUfsWithin(trimUfsUri(ufsUri), place);
-    return this.rows.find(holds) ?? null;
+    for (const [row, root] of this.#places) if (isUfsWithin(root, place)) return row;
+    return null;
   }
 
   /** A mount whose location contains the given one or is below it, in whatever notation. */
@@ -131,10 +142,10 @@ export class MountTable {
   /** @throws RockpoolError INVALID_ARGUMENT when no mount covers the location */
   reverse(ufsUri: string): { readonly mount: MountRow; readonly path: Path } {
     const wanted = canonicalLocation(ufsUri);
-    for (const row of this.rows) {
-      const root = canonicalLocation(row.ufsUri);
+    for (const [row, root] of this.#roots) {
       if (!isLocationWithin(root, wanted)) continue;
-      const path = parsePath(`${row.path}/${wanted.names.slice(root.names.length).join("/")}`);
+      const names = wanted.names.slice(root.names.length);
+      const path = parsePath(names.reduce(childOf, row.path as Path));
       // Another store may be mounted over that path.
       if (this.resolve(path).mount === row) return { mount: row, path };
     }

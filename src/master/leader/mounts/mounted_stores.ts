@@ -6,6 +6,7 @@
 import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import type { MountedUfs, UfsRegistry } from "../../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type { MountRow } from "../../model/inode.ts";
 import { type MountTable, propertiesOf } from "../../model/mount_table.ts";
 
 /**
@@ -13,9 +14,16 @@ import { type MountTable, propertiesOf } from "../../model/mount_table.ts";
  * store
  */
 export function mountedStores(openUfs: MountedUfs, mounts: () => MountTable): UfsRegistry {
+  // A change of the table makes new rows.
+  const opened = new WeakMap<MountRow, UnderFileSystem>();
+  const open = (row: MountRow) => {
+    const store = openUfs(row.ufsUri, propertiesOf(row));
+    opened.set(row, store);
+    return store;
+  };
   return (uri) => {
     const row = mounts().holding(uri);
-    if (row !== null) return openUfs(row.ufsUri, propertiesOf(row));
+    if (row !== null) return opened.get(row) ?? open(row);
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${uri} lies in no under store that is mounted`,

@@ -104,10 +104,21 @@ export function describe(action: IntentAction): string {
   return `${what} ${ufsPathsOf(action).join(" ")}`;
 }
 
-const covers = (above: readonly string[], below: readonly string[]) =>
-  above.some((a) => below.some((b) => isUfsWithin(a, b)));
+function covers(above: readonly string[], below: readonly string[]): boolean {
+  for (const a of above) for (const b of below) if (isUfsWithin(a, b)) return true;
+  return false;
+}
+
 const overlap = (left: readonly string[], right: readonly string[]) =>
   covers(left, right) || covers(right, left);
+
+function overlapsEarlier(pending: Pending, inLogOrder: Iterable<Pending>): boolean {
+  for (const earlier of inLogOrder) {
+    if (earlier === pending) break;
+    if (overlap(earlier.ufsPaths, pending.ufsPaths)) return true;
+  }
+  return false;
+}
 
 export class UfsIntents {
   readonly #parts: Parts;
@@ -411,16 +422,13 @@ export class UfsIntents {
   #pump(isNew = false): void {
     if (!this.#leadership.isHeld) return;
     for (const store of this.#stores.values()) {
-      const before: Pending[] = [];
       let searchedCount = 0;
       for (const pending of store) {
         const { state, pool } = pending;
         if (pool !== null && searchedCount++ > SEARCH_MAX) break;
+        if (state !== "queued") continue;
         const hasSlot = pool === null || (this.#running.get(pool) ?? 0) < RUNNING_MAX;
-        const isBlocking = ({ ufsPaths }: Pending) => overlap(ufsPaths, pending.ufsPaths);
-        if (state === "queued" && hasSlot && !before.some(isBlocking))
-          void this.#run(pending, isNew);
-        before.push(pending);
+        if (hasSlot && !overlapsEarlier(pending, store)) void this.#run(pending, isNew);
       }
     }
   }
