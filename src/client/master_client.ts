@@ -297,7 +297,7 @@ export class MasterClient {
     signal: Signal,
     settleMs: number,
   ): Promise<CreatedFile> {
-    const { fileInfo, blockId, roomBytes, isNamed, isLazy } = await this.#port.unary(
+    const { fileInfo, blockId, roomBytes, isNamed, isLazy, isPathFree } = await this.#port.unary(
       FILES.CreateFile,
       {
         path,
@@ -325,6 +325,7 @@ export class MasterClient {
       status: fileStatusOf(present(fileInfo, path)),
       lease: isNamed === undefined ? null : isNamed ? "named" : "unnamed",
       ...(isLazy === true && { isLazy }),
+      ...(isPathFree === true && { isPathFree }),
       firstBlockId: blockId ?? null,
       roomBytes: roomBytes ?? Infinity,
     };

@@ -41,6 +41,8 @@ export type CreatedFile = {
   readonly lease: "named" | "unnamed" | null;
   /** The leader may lose the lease (write/small_files.ts). */
   readonly isLazy?: true;
+  /** See `FileOutStream.wasPathFree`. */
+  readonly isPathFree?: true;
   /**
    * Null: the client must ask for it. Masters that give it also take the last block and a new place
    * when the file is completed.

@@ -102,6 +102,25 @@ test("keys outside the mounts are refused, and the mounts stay", async () => {
   assert.equal(await read(Bucket, "a/one/x"), "a/one/x");
 });
 
+test("a new object costs one lookup and its PUT, and an old one is still replaced", async () => {
+  const Key = "a/two/unlisted/counted";
+  store.put("a/two/unlisted/theirs", "theirs");
+  assert.equal(await read(Bucket, "a/two/unlisted/theirs"), "theirs");
+  const asked: string[] = [];
+  store.gate = ({ method }, { pathname, searchParams }) => {
+    const key = searchParams.get("prefix") ?? pathname;
+    if (key.includes(Key)) asked.push(method ?? "");
+    return null;
+  };
+  await s3.putObject({ Bucket, Key, Body: "new" });
+  assert.deepEqual(asked.sort(), ["GET", "HEAD", "PUT"]);
+  await s3.putObject({ Bucket, Key, Body: "newer" });
+  assert.equal(store.texts[Key], "newer");
+  store.put("a/two/unlisted/unseen", "theirs");
+  await s3.putObject({ Bucket, Key: "a/two/unlisted/unseen", Body: "ours" });
+  assert.equal(store.texts["a/two/unlisted/unseen"], "ours");
+});
+
 test("a directory of the bucket's name comes first", async () => {
   assert.equal((await cluster.cli("fs", "mkdir", "/bucket")).exit, 0);
   await cluster.until("the directory shows", async () => (await list({})).length === 0);

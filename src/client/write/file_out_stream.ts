@@ -41,6 +41,8 @@ export type FileFate = "writing" | "complete" | "removed" | "unknown";
  */
 export class FileOutStream extends Writable {
   readonly writeType: WriteType;
+  /** For a staged file: whether the masters have said at its creation that nothing had its path. */
+  readonly wasPathFree: boolean;
   #status: FileStatus;
   readonly #context: ClientContext;
   readonly #writer: FileWriter;
@@ -65,6 +67,7 @@ export class FileOutStream extends Writable {
     if (blockSizeBytes <= 0)
       throw new RockpoolError("INTERNAL", `The master gave ${path} no block size`);
     this.writeType = options.writeType;
+    this.wasPathFree = created.isPathFree === true;
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
     this.#status = created.status;

@@ -273,10 +273,11 @@ export class Objects {
     const { knownLocks, user } = this.#options;
     const locks = knownLocks?.of(user, root, ask) ?? ask(); // while the bytes arrive
     locks.catch(() => undefined); // `xattr` reports it
-    const lookAtKey = async () => {
+    const lookAtKey = async (wasFree: boolean) => {
       if (condition.kind === "matches" || original !== undefined)
         return seen(await this.#matching(bucket, key, condition, original));
-      return (await locks) === null && !layout.isMounted ? undefined : this.#unlocked(bucket, key);
+      if ((await locks) === null && !layout.isMounted) return undefined;
+      return wasFree ? null : this.#unlocked(bucket, key);
     };
     try {
       const { encryption } = await publish(this.files, {
@@ -290,7 +291,8 @@ export class Objects {
         firstXattr: encodeAttributes({ headers, meta, tags }),
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
-        look: async () => [await lookAtKey(), await upload?.()].filter((one) => one !== undefined),
+        look: async (wasFree) =>
+          [await lookAtKey(wasFree), await upload?.()].filter((one) => one !== undefined),
       });
       if (object.encryption !== undefined) this.#options.onEncrypted?.(encryption);
     } catch (error) {

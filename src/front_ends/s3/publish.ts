@@ -59,9 +59,10 @@ export type Publication = {
   /**
    * Called before the file gets its name, and again when others change what is there: looks whether
    * it may be replaced.
+   * @param wasFree whether the name is known to have been free when the write began
    * @returns the paths that must stay as seen; null among them: the name must stay free
    */
-  readonly look?: () => Promise<readonly (SeenPath | null)[]>;
+  readonly look?: (wasFree: boolean) => Promise<readonly (SeenPath | null)[]>;
   readonly signal: AbortSignal;
 };
 
@@ -131,7 +132,7 @@ async function swapIn(files: FileSystem, out: FileOutStream, publication: Public
   const xattr = await publication.xattr();
   const ttlMs = ttlOutlasting(decodeAttributes(xattr).lock, out.status)?.ttlMs;
   for (let tries = 1; ; tries++) {
-    const seen = (await look?.()) ?? [];
+    const seen = (await look?.(tries === 1 && out.wasPathFree)) ?? [];
     const isOverwrite = !isNew && !seen.includes(null);
     const how = { isOverwrite, ifUnchanged: seen.filter((one) => one !== null), xattr, ttlMs };
     try {

@@ -196,6 +196,8 @@ export type CreatedFile = FileInfo & {
   readonly isNamed?: boolean | undefined;
   /** The lease is not journaled yet (writes/lazy_leases.ts). */
   readonly isLazy?: boolean;
+  /** True if it has no name yet, and nothing else has its path. */
+  readonly isPathFree?: true | undefined;
   /** Length for which quotas have room; left out when there are none. */
   readonly roomBytes?: number | undefined;
 };

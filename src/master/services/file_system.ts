@@ -356,8 +356,8 @@ function creations(ports: MasterServicePorts) {
         ...(options?.isReplayable === true && { isReplayable: true }),
         ...placementOf(options),
       });
-      const { firstBlockId: blockId, roomBytes, isNamed, isLazy } = info;
-      return { fileInfo: fileInfoToWire(info), blockId, roomBytes, isNamed, isLazy };
+      const { firstBlockId: blockId, roomBytes, isNamed, isLazy, isPathFree } = info;
+      return { fileInfo: fileInfoToWire(info), blockId, roomBytes, isNamed, isLazy, isPathFree };
     }),
     leaderUnary(ports, methods.GetNewBlockIdForFile, async ({ path, options }, context) => {
       // Our clients send an operation id here, Alluxio's do not.

@@ -190,13 +190,15 @@ export class FileWrites {
     const renewal = open && leases.renew(call, open.lease);
     if (renewal !== null && firstBlock === "kept") renewal.hasSpareBlock = hasBlock;
     const info = infoOf(file, now);
+    const there = open?.lease.placement === "named" ? file : targetOf(view.walk(now));
     return Object.assign(info, {
       // The requested path, even if another client has moved the file since.
       path,
       name: nameOf(path),
       ufsPath: open?.lease.staging?.ufsPath ?? info.ufsPath,
-      mode: open?.lease.placement === "rewrite" ? stagedMode(targetOf(view.walk(now))) : info.mode,
+      mode: open?.lease.placement === "rewrite" ? stagedMode(there) : info.mode,
       isNamed: open === null ? undefined : open.lease.placement === "named",
+      isPathFree: there === null || undefined,
       firstBlockId: hasBlock && firstBlock === "given" ? firstBlockOf(id) : undefined,
       roomBytes: state.hasQuotas() ? roomFor(view, file, now) : undefined,
     });
