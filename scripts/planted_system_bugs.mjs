@@ -356,4 +356,13 @@ export const PLANTED_BUGS = [
     find: "passedMs(world.clock)",
     replace: "world.clock.wallMs()",
   },
+  {
+    name: "aheadCountsAsListed",
+    fix: "8384b28b",
+    plot: "freshness",
+    seed: 3,
+    file: "src/master/leader/sync/directory_load.ts",
+    find: "exists && !isAhead",
+    replace: "exists",
+  },
 ];
