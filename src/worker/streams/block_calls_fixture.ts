@@ -30,6 +30,22 @@ export async function writeBlock(
   for await (const _ of call.responses);
 }
 
+/** The last block of a file that waits for its store. @returns the worker that the client must name */
+export async function writeLast(
+  channel: RpcChannel,
+  command: WriteRequestCommandInit,
+  data: Uint8Array,
+) {
+  const call = await channel.bidi(writeBlockShape);
+  call.send({ command: { pinOnCreate: true, ...command }, isCommitExplicit: true });
+  call.send({ chunk: { data } });
+  call.send({ commitLength: data.length, isWithFile: true });
+  call.end();
+  let workerId: bigint | undefined;
+  for await (const response of call.responses) workerId = response.lastBlockWorkerId;
+  return workerId;
+}
+
 export async function readBlock(channel: RpcChannel, request: ReadRequestInit): Promise<Buffer> {
   const call = await channel.bidi(BlockWorker.methods.ReadBlock);
   call.send({ offset: 0, chunkSize: CHUNK_BYTES, ...request });

@@ -13,7 +13,7 @@ import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { noteRow } from "../store/overflow/overflow_notes.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
-import { readBlock, writeBlock } from "./block_calls_fixture.ts";
+import { readBlock, writeBlock, writeLast } from "./block_calls_fixture.ts";
 
 const blockId = blockIdOf(1n, 0);
 const COMMAND = { type: RequestType.UFS_FALLBACK_BLOCK, id: blockId };
@@ -49,6 +49,19 @@ test("a block that has room stays in the cache", () =>
     await writeBlock(fixture.channel, COMMAND, bytes.subarray(0, 100));
     assert.deepEqual(hidden(fixture), []);
     assert.equal(fixture.worker.status().tiers[0]?.usedBytes, 100);
+  }));
+
+test("a small file that finds no room in a pack goes to the under store", () =>
+  withSmallCache(async (fixture) => {
+    const { channel, master } = fixture;
+    await writeBlock(channel, { id: blockIdOf(2n, 0) }, bytes.subarray(0, 2 * CHUNK_BYTES));
+    const small = bytes.subarray(0, 100);
+    assert.equal(await writeLast(channel, { ...COMMAND, namesWorker: true }, small), undefined);
+    assert.deepEqual(master.commits.at(-1), { blockId, lengthBytes: 100 });
+    assert.deepEqual(
+      hidden(fixture).map((path) => readFileSync(path)),
+      [small],
+    );
   }));
 
 test("a block without room is served from the under store, also after a restart, until its file is persisted", () =>

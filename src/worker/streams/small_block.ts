@@ -12,9 +12,10 @@ import type { Sink } from "./write_ufs_file.ts";
 const HELD_BYTES_MAX = 64 * 1024;
 
 type Targets = {
-  /** Begins the block in a file of its own. */
+  /** Begins the block in a file of its own, or in the under store. */
   readonly open: () => Promise<Sink>;
-  readonly pack: (payload: Payload) => Promise<WriteResponseInit | null>;
+  /** @returns the stream's last message; "full" if the block is to be opened after all */
+  readonly pack: (payload: Payload) => Promise<WriteResponseInit | null | "full">;
 };
 
 /** The first block of a file. A short first chunk is held until more follows, or the end. */
@@ -39,7 +40,10 @@ export class SmallBlock implements Sink {
   }
 
   async commit(isWithFile: boolean): Promise<WriteResponseInit | null> {
-    if (isWithFile && this.#held !== null) return this.#targets.pack(this.#held);
+    if (isWithFile && this.#held !== null) {
+      const packed = await this.#targets.pack(this.#held);
+      if (packed !== "full") return packed;
+    }
     return (await this.#spill()).commit(isWithFile);
   }
 

@@ -6,11 +6,10 @@ import { test } from "node:test";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
-import { BlockWorker, type WriteRequestCommandInit } from "../../network/proto/gen/block_worker.ts";
+import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../network/rpc/channel.ts";
-import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { until, withWorker } from "../worker_fixture.ts";
-import { readBlock, writeBlock } from "./block_calls_fixture.ts";
+import { readBlock, writeBlock, writeLast } from "./block_calls_fixture.ts";
 
 const id = blockIdOf(1n, 0);
 const write = (channel: RpcChannel, bytes: Uint8Array, isRepeat: boolean) =>
@@ -36,20 +35,9 @@ test("a block whose commit got no answer can be written again on the same worker
     assert.equal(worker.status().blockCount, 1);
   }));
 
-/** @returns the worker that the client must name */
-async function writeLast(channel: RpcChannel, command: WriteRequestCommandInit, data: Uint8Array) {
-  const call = await channel.bidi(writeBlockShape);
-  call.send({ command: { pinOnCreate: true, ...command }, isCommitExplicit: true });
-  call.send({ chunk: { data } });
-  call.send({ commitLength: data.length, isWithFile: true });
-  call.end();
-  let workerId: bigint | undefined;
-  for await (const response of call.responses) workerId = response.lastBlockWorkerId;
-  return workerId;
-}
-
 for (const [what, command, lengthBytes, isPacked] of [
   ["a small file that waits for its store", { namesWorker: true }, 5, true],
+  ["one that may overflow", { namesWorker: true, type: 2 }, 5, true],
   ["a larger one", { namesWorker: true }, 65_537, false],
   ["one of an older client", {}, 5, false],
   ["one that is only cached", { namesWorker: true, pinOnCreate: false }, 5, false],

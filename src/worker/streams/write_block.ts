@@ -18,7 +18,7 @@
  * @module
  */
 
-import { hasReason, RockpoolError } from "../../base/common/errors.ts";
+import { hasReason, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, sequenceOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import type { Clock } from "../../base/world/ports.ts";
@@ -209,7 +209,7 @@ function checkOffset(command: WriteRequestCommand, positionBytes: number): void 
 async function openSink(
   command: WriteRequestCommand | undefined,
   deps: WriteDeps,
-  { wait, isSpareOnly }: Space,
+  space: Space,
   isRepeat: boolean,
 ): Promise<Sink> {
   if (command === undefined)
@@ -220,9 +220,8 @@ async function openSink(
   const known = () => (isKnown ? openKnownBlock(command, deps) : null);
   switch (type) {
     case RequestType.ALLUXIO_BLOCK:
-      return (await known()) ?? openNewBlock(command, deps, wait);
     case RequestType.UFS_FALLBACK_BLOCK:
-      return (await known()) ?? openOverflowSink(command, deps, isSpareOnly);
+      return (await known()) ?? openNewBlock(command, deps, space);
     default:
       throw new RockpoolError("INVALID_ARGUMENT", `Cannot write a request of type ${type}`);
   }
@@ -239,35 +238,46 @@ async function openCopySink(
   if (known !== null) return known;
   if (command.createUfsBlockOptions?.fallback === true)
     return openOverflowSink(command, deps, isSpareOnly);
-  if (command.pinOnCreate) return openBlockSink(command, deps, wait);
-  return openPackable(command, deps, wait, async () => null);
+  const open = () => openBlockSink(command, deps, wait);
+  if (command.pinOnCreate || !mayBePacked(command, deps)) return open();
+  const pack = (payload: Payload) => writePacked(command, deps, payload, wait).then(() => null);
+  return new SmallBlock({ open, pack });
 }
 
 /** A file that waits for its under store may be packed, if its client names its only worker. */
-async function openNewBlock(command: WriteRequestCommand, deps: WriteDeps, wait: Wait) {
-  if (!command.pinOnCreate || !command.namesWorker) return openBlockSink(command, deps, wait);
-  return openPackable(command, deps, wait, async (blockId, lengthBytes) => ({
-    lastBlockWorkerId: await deps.committer.commitThroughClient(blockId, lengthBytes),
-  }));
-}
-
-/** @param commit follows once the block is in a pack, and gives the last message */
-async function openPackable(
-  command: WriteRequestCommand,
-  deps: WriteDeps,
-  wait: Wait,
-  commit: (blockId: BlockId, lengthBytes: number) => Promise<WriteResponseInit | null>,
-): Promise<Sink> {
-  const blockId = newBlockOf(command);
-  const open = () => openBlockSink(command, deps, wait);
-  if (sequenceOf(blockId) > 0 || !deps.store.recovery.isListed) return open();
+async function openNewBlock(command: WriteRequestCommand, deps: WriteDeps, space: Space) {
+  const mayOverflow = command.type === RequestType.UFS_FALLBACK_BLOCK;
+  const { wait, isSpareOnly } = space;
+  const open = () =>
+    mayOverflow ? openOverflowSink(command, deps, isSpareOnly) : openBlockSink(command, deps, wait);
+  const isNamed = command.pinOnCreate && command.namesWorker && !isSpareOnly;
+  if (!isNamed || !mayBePacked(command, deps)) return open();
   const pack = async (payload: Payload) => {
-    const options = { isPinned: command.pinOnCreate === true, place: placeOf(command), ...wait };
-    await deps.store.writeSmall(blockId, payload, options);
-    deps.counters.bytesWritten += payload.length;
-    return commit(blockId, payload.length);
+    try {
+      await writePacked(command, deps, payload, mayOverflow ? null : wait);
+    } catch (error) {
+      if (mayOverflow && isRockpoolError(error, "RESOURCE_EXHAUSTED")) return "full";
+      throw error;
+    }
+    const blockId = newBlockOf(command);
+    return { lastBlockWorkerId: await deps.committer.commitThroughClient(blockId, payload.length) };
   };
   return new SmallBlock({ open, pack });
+}
+
+function mayBePacked(command: WriteRequestCommand, { store }: WriteDeps): boolean {
+  return sequenceOf(newBlockOf(command)) === 0 && store.recovery.isListed;
+}
+
+async function writePacked(
+  command: WriteRequestCommand,
+  { store, counters }: WriteDeps,
+  payload: Payload,
+  wait: Wait | null,
+): Promise<void> {
+  const options = { isPinned: command.pinOnCreate === true, place: placeOf(command), ...wait };
+  await store.writeSmall(newBlockOf(command), payload, options);
+  counters.bytesWritten += payload.length;
 }
 
 /**

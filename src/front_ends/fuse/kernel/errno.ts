@@ -10,13 +10,16 @@ import { isDiskFull } from "../../../base/world/full_disk.ts";
 
 export type ErrnoName = keyof typeof constants.errno;
 
-/** A request that is answered with an error number. */
+/** A request that is answered with an error number. It has no stack: each new file costs two. */
 export class FuseError extends Error {
   override readonly name = "FuseError";
   readonly code: ErrnoName;
 
   constructor(code: ErrnoName, cause?: unknown) {
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(code, { cause });
+    Error.stackTraceLimit = stackTraceLimit;
     this.code = code;
   }
 
