@@ -44,6 +44,7 @@ import { REWRITTEN } from "../../model/new_headers.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
 import { attributeFieldsOf } from "../../model/posix/attributes.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
+import { SINCE } from "../../model/rules.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { roomFor } from "../quotas/quota_claims.ts";
@@ -156,7 +157,7 @@ export class FileWrites {
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
-    if (leases.isWritten(there) || state.view.rules() < 11) return;
+    if (leases.isWritten(there) || state.view.rules() < SINCE.abandonedFiles) return;
     proposer.check(principal, { kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
     mark("writeLease.takenOver");
     await proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id: there.id, path }] });
@@ -307,7 +308,9 @@ export class FileWrites {
       const plain = publishCommand(lease, now, options, receipt);
       const revision = lease.holder.isPathOnly ? 0 : options.revision;
       const command =
-        revision === undefined || state.view.rules() < 14 ? plain : { revision, ...plain };
+        revision === undefined || state.view.rules() < SINCE.amendments
+          ? plain
+          : { revision, ...plain };
       const { value } = await this.#publish(call, lease, command, options.attributes);
       if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
@@ -404,7 +407,7 @@ export class FileWrites {
   #withAttributes({ principal }: Call, change: Publish, given?: PosixAttributes): Command {
     const { state, proposer } = this.#parts;
     const plain = this.#deferring(change);
-    if (given === undefined || state.view.rules() < 14) return plain;
+    if (given === undefined || state.view.rules() < SINCE.deferredAttributes) return plain;
     const [attributes, isDeferred] = [
       attributeFieldsOf(given, state.view.rules()),
       plain !== change,
@@ -417,7 +420,9 @@ export class FileWrites {
     const { state, staging } = this.#parts;
     const isQueued = change.persistWaitMs === 0 && change.ufsLengthBytes === null;
     const defers = isQueued && staging.matches((change.place ?? change).path);
-    return defers && state.view.rules() >= 13 ? { kind: "publishDeferred", change } : change;
+    return defers && state.view.rules() >= SINCE.lazyLeases
+      ? { kind: "publishDeferred", change }
+      : change;
   }
 
   /** Also answers retries, and reports why a file has no lease any more. */
