@@ -44,6 +44,8 @@ export type ThreadOptions = {
   readonly onFailure: (error: Error) => void;
   /** A further thread could not start, so the process goes on with those that it has. */
   readonly onCannotGrow?: (error: unknown) => void;
+  /** Whether the process goes on while it has nothing else to wait for. Default: false. */
+  readonly keepsAlive?: boolean;
   /** Default: 2 s. */
   readonly checkMs?: number;
 };
@@ -80,7 +82,7 @@ export class DataThread {
   static async start(
     memory: SharedMemory & { readonly region: number },
     pool: BufferPool,
-    { script, onFailure, checkMs = CHECK_MS }: ThreadOptions,
+    { script, onFailure, keepsAlive = false, checkMs = CHECK_MS }: ThreadOptions,
   ): Promise<DataThread> {
     const sockets = nodeCan("passSockets") ? await openSocketPipe() : null;
     const socketPipe = sockets && lendDescriptor(sockets.receiver);
@@ -97,19 +99,21 @@ export class DataThread {
     worker.on("error", (error) => fail(`has failed: ${error.message}`, error));
     worker.on("exit", () => fail("has ended"));
     serveDials(thread.host(DIALS, null));
-    thread.#watch(checkMs, () => fail(`has hung for ${(MISSED_CHECKS_MAX * checkMs) / 1000} s`));
+    const onHang = () => fail(`has hung for ${(MISSED_CHECKS_MAX * checkMs) / 1000} s`);
+    const checks = thread.#watch(checkMs, onHang);
+    if (!keepsAlive) checks.unref();
     return thread;
   }
 
-  #watch(checkMs: number, onHang: () => void): void {
+  #watch(checkMs: number, onHang: () => void): NodeJS.Timeout {
     let missedCount = 0;
     const onAnswer = () => {
       missedCount = 0;
     };
-    setInterval(() => {
+    return setInterval(() => {
       if (missedCount === 0) void this.run(PING).then(onAnswer);
       if (++missedCount === MISSED_CHECKS_MAX) onHang();
-    }, checkMs).unref();
+    }, checkMs);
   }
 
   /** The time for which it has worked and idled so far. */

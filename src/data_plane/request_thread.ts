@@ -23,7 +23,8 @@ export async function allowRequestThread(options: ThreadOptions): Promise<void> 
   start = async () => {
     try {
       const plane = DataPlane.open(PLANE);
-      await plane.startThreads(options, { build });
+      // Before its ports are open, a master may wait for nothing but an answer of this thread.
+      await plane.startThreads({ ...options, keepsAlive: true }, { build });
       return plane;
     } catch (error) {
       options.onCannotGrow?.(error);

@@ -15,6 +15,7 @@ const store = new FakeS3();
 let cluster: LocalCluster;
 let proxy: S3Proxy;
 let s3: S3;
+let definitions: readonly string[];
 
 const read = async (Bucket: string, Key: string) =>
   (await s3.getObject({ Bucket, Key })).Body?.transformToString();
@@ -31,7 +32,7 @@ async function list(query: Partial<ListObjectsV2CommandInput>) {
 
 before(async () => {
   await store.start();
-  const definitions = [
+  definitions = [
     "s3a.accessKeyId=key",
     "s3a.secretKey=topsecret",
     `alluxio.underfs.s3.endpoint=${store.options.endpoint}`,
@@ -140,4 +141,16 @@ test("cached bytes are served while the bucket cannot tell their headers", async
     store.gate = () => null;
   });
   assert.match((await read("two", "cached")) ?? "", /"name": "rockpool"/);
+});
+
+test("a new master restores a backup from the bucket", async (t) => {
+  const { stdout } = await cluster.cli("journal", "backup");
+  const uri = /Backup URI +: (s3:.*)/.exec(stdout)?.[1] ?? assert.fail(stdout);
+  const restored = await LocalCluster.start({
+    masters: 1,
+    workers: 1,
+    definitions: [...definitions, `alluxio.master.journal.init.from.backup=${uri}`],
+  });
+  t.after(() => restored.stop());
+  assert.match((await restored.cli("fs", "mount")).stdout, /a\/one/);
 });
