@@ -393,6 +393,8 @@ export type Publishable = StagedObject | HeldObject;
 
 /** A bucket: flat keys, conditional requests, and no native rename. */
 export interface Objects {
+  /** How many small requests it sends at once, if users can set that. */
+  readonly requestsMax?: number | undefined;
   /**
    * Lists a bounded part of the tree below `top` in few requests: the directory `first` and those
    * that follow it, depth first. Any directory may be left out.

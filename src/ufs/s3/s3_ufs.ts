@@ -116,6 +116,7 @@ const LAST_CHARACTER = "\u{10fffd}";
 export class S3UnderFileSystem implements UnderFileSystem {
   readonly type: string;
   readonly capabilities: Capabilities;
+  readonly requestsMax: number | undefined;
   readonly #headers: S3Headers | null = null;
   readonly #bucket: RenamingBucket;
   readonly #mover: S3Mover;
@@ -154,6 +155,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const headers = this.#headers && { headers: this.#headers };
     this.capabilities = { paging: this, clock: this, objects: this, ...headers };
     this.type = store?.type ?? options.dialect?.type ?? "s3";
+    this.requestsMax = this.type === "s3" ? options.socketsMax : undefined;
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk, options.onModeChange);
     this.#root = keyOf(root);
     this.#parents = new S3Parents(this.#bucket, this.#root);

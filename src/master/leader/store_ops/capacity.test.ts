@@ -1,8 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Latch } from "../../../base/world/waiting.ts";
+import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
+import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import type { Command } from "../../model/command.ts";
-import { at, NO_CHANGE } from "../../namespace/master_fixture.ts";
-import { createMaster, newFolder, rejects, root } from "../ufs_fixture.ts";
+import {
+  at,
+  createMasterFixture,
+  NO_CHANGE,
+  STATUS,
+  until,
+} from "../../namespace/master_fixture.ts";
+import { createMaster, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
 import { UfsIntents } from "./ufs_intents.ts";
 import { requireCapacity } from "./user_changes.ts";
 
@@ -48,3 +57,27 @@ test("a repeated change gets its first result although too many wait by now", as
   await fileSystem.rename(call, at("/a"), at("/b"), options);
   await rejects(fileSystem.rename(root, at("/b"), at("/c"), options), "RESOURCE_EXHAUSTED");
 });
+
+for (const [socketsMax, expected] of [
+  [40, 16],
+  [90, 30],
+] as const)
+  test(`a bucket with ${socketsMax} connections gets ${expected} changes at once`, async (t) => {
+    const s3 = new FakeS3();
+    await s3.start();
+    t.after(() => s3.stop());
+    const ufs = new S3UnderFileSystem("/", { ...s3.options, socketsMax });
+    const { fileSystem, storeChanges } = createMasterFixture({ ufs, rootUfsUri: "s3://bucket" });
+    const paths = Array.from({ length: 40 }, (_, name) => at(`/${name}`));
+    for (const path of paths) s3.put(path.slice(1), "x");
+    for (const path of paths) await fileSystem.getStatus(root, path, STATUS);
+    s3.asked = [];
+    const [removals, answers] = [t.mock.method(ufs, "remove").mock, new Latch()];
+    s3.gate = () => answers.wait().then(() => null);
+    const removed = Promise.all(paths.map((path) => fileSystem.remove(root, path, REMOVE)));
+    await until(() => storeChanges.pendingCount === paths.length && s3.asked.length >= expected);
+    const runningCount = removals.callCount();
+    answers.open();
+    await removed;
+    assert.deepEqual([runningCount, s3.texts], [expected, {}]);
+  });

@@ -38,6 +38,8 @@ import { execute, type StoreOutcome } from "./store_calls.ts";
 
 /** Concurrent calls in one pool; more would only queue in the thread pool or the store. */
 const RUNNING_MAX = 16;
+/** A bucket with more connections gets more. Two lookups precede the PUT of a new object. */
+const REQUESTS_PER_CHANGE = 3;
 /** Waiting intents of a store that are searched for one to start; retries must not block all. */
 const SEARCH_MAX = 256;
 const RETRY = { minMs: 100, maxMs: 10_000 };
@@ -69,6 +71,8 @@ type Pending = {
   readonly mountId: number | null;
   /** Each store has one for persists and one for other changes. Null: a worker sends the bytes. */
   readonly pool: string | null;
+  /** The size of that pool. */
+  readonly runningMax: number;
   /** On the monotonic clock. */
   readonly addedMs: number;
   /** Called when it stops being pending. */
@@ -377,6 +381,7 @@ export class UfsIntents {
       ufsPaths,
       mountId,
       pool: this.#poolOf(row.action, mountId),
+      runningMax: this.#runningMaxAt(ufsPaths[0] ?? ""),
       addedMs: this.#parts.world.clock.monotonicMs(),
       waiters: new Set(),
       state: "queued",
@@ -397,6 +402,11 @@ export class UfsIntents {
   #poolOf(action: IntentAction, mountId: number | null): string | null {
     if (action.kind !== "commitFile") return `${mountId}`;
     return this.#parts.stagedOf(action)?.kind === "held" ? null : `${mountId} persists`;
+  }
+
+  #runningMaxAt(ufsPath: string): number {
+    const { requestsMax = 0 } = storeIfUsable(this.#parts.ufs, ufsPath)?.capabilities.objects ?? {};
+    return Math.max(RUNNING_MAX, Math.floor(requestsMax / REQUESTS_PER_CHANGE));
   }
 
   #leaseEndOf(action: IntentAction): number {
@@ -424,10 +434,10 @@ export class UfsIntents {
     for (const store of this.#stores.values()) {
       let searchedCount = 0;
       for (const pending of store) {
-        const { state, pool } = pending;
+        const { state, pool, runningMax } = pending;
         if (pool !== null && searchedCount++ > SEARCH_MAX) break;
         if (state !== "queued") continue;
-        const hasSlot = pool === null || (this.#running.get(pool) ?? 0) < RUNNING_MAX;
+        const hasSlot = pool === null || (this.#running.get(pool) ?? 0) < runningMax;
         if (hasSlot && !overlapsEarlier(pending, store)) void this.#run(pending, isNew);
       }
     }
