@@ -30,7 +30,7 @@ export async function writeBlock(
   for await (const _ of call.responses);
 }
 
-/** The last block of a file that waits for its store. @returns the worker that the client must name */
+/** The last block of a file that waits for its store. @returns the worker to be named */
 export async function writeLast(
   channel: RpcChannel,
   command: WriteRequestCommandInit,
