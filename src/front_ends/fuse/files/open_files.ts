@@ -9,10 +9,8 @@ import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { type PosixAttributes, SETGID, SETUID } from "../../../base/common/posix.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
-import type { FileSystem } from "../../../client/file_system.ts";
 import { AS_KNOWN } from "../../../client/options.ts";
 import type { Session } from "../../../client/session/session.ts";
-import { releaseAll } from "../../../data_plane/payload.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
@@ -234,9 +232,12 @@ export class OpenFiles {
     const hint = this.#view.noteRead(identity, node);
     client.files.prefetch(hint.files, hint);
     try {
-      await file.readerOf(client).prefetch();
-      if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0)
-        await this.#probe(client.files, file);
+      const reader = file.readerOf(client);
+      await reader.prefetch();
+      if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0) {
+        reader.prefetchFooter(this.#footers.noteOpen(file));
+        await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
+      }
     } catch {
       const now = await this.#view.refresh(identity, node);
       // A version that was written after a rename has never had the name that is being opened.
@@ -244,18 +245,6 @@ export class OpenFiles {
         throw new FuseError("ESTALE");
       if (node.openCount === 1) file.adopt(now.status, now.askedAt);
     }
-  }
-
-  /** Reads one byte. The footer comes meanwhile; its errors are left to the program's own read. */
-  async #probe(files: FileSystem, file: OpenFile): Promise<void> {
-    const { status } = file;
-    const footerBytes = this.#footers.noteOpen(file);
-    if (footerBytes > 0)
-      files
-        .openKnown(status)
-        .payloadsAt(status.lengthBytes - footerBytes, footerBytes)
-        .then(releaseAll, () => undefined);
-    await files.openKnown(status, "NO_CACHE").readAt(0, 1);
   }
 
   #fileOf(node: Node, status: FileStatus): OpenFile {

@@ -27,3 +27,18 @@ test("close() ends a stream that waits for the next read", async () => {
   await setImmediate();
   assert.equal(openCount, 0);
 });
+
+test("a prefetched footer answers the first read, unless that begins before it or it has failed", async () => {
+  const lengthBytes = 2 * SMALL_FILE_BYTES;
+  const readBy = async (readAt: () => Promise<Uint8Array>, restBytes: number) => {
+    const payloadsAt = async () => [Payload.of(Buffer.from("fetched"))];
+    const reader = new VersionReader({ lengthBytes, readAt, payloadsAt } as unknown as OpenedFile);
+    reader.prefetchFooter(6);
+    return String(Buffer.concat(await reader.read(lengthBytes - restBytes, 3)));
+  };
+  const footer = async () => Buffer.from("footer");
+  assert.equal(await readBy(footer, 5), "oot");
+  assert.equal(await readBy(footer, 2), "er");
+  assert.equal(await readBy(footer, 7), "fetched");
+  assert.equal(await readBy(() => Promise.reject(new Error("away")), 5), "fetched");
+});

@@ -105,6 +105,9 @@ export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
   #whole: Promise<readonly Payload[]> | null = null;
+  /** For the first read. Its bytes are null after a failure, which that read then reports. */
+  #footer: { readonly startBytes: number; readonly bytes: Promise<Uint8Array | null> } | null =
+    null;
   #stream: Stream | null = null;
   /** The bytes of a version that the cluster does not keep. */
   #kept: Scratch | null = null;
@@ -159,6 +162,14 @@ export class VersionReader {
     else releaseAll(await this.#file.payloadsAt(0, this.lengthBytes));
   }
 
+  /** Begins to fetch the last bytes of a large file. */
+  prefetchFooter(lengthBytes: number): void {
+    if (lengthBytes === 0) return;
+    const startBytes = Math.max(0, this.lengthBytes - lengthBytes);
+    const bytes = this.#file.readAt(startBytes, lengthBytes).catch(() => null);
+    this.#footer = { startBytes, bytes };
+  }
+
   /** The reader must have its share of the budget. */
   #fetchWhole(): Promise<readonly Payload[]> {
     if (this.#whole !== null) return this.#whole;
@@ -197,7 +208,17 @@ export class VersionReader {
     if (found !== null) return found;
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes); // since the stream was asked
     this.#lastEndBytes = endBytes;
-    return this.#file.payloadsAt(offsetBytes, endBytes - offsetBytes);
+    return this.#readAlone(offsetBytes, endBytes);
+  }
+
+  async #readAlone(offsetBytes: number, endBytes: number): Promise<readonly Payload[]> {
+    const footer = this.#footer;
+    this.#footer = null;
+    const bytes = footer !== null && offsetBytes >= footer.startBytes ? await footer.bytes : null;
+    if (footer === null || bytes === null)
+      return this.#file.payloadsAt(offsetBytes, endBytes - offsetBytes);
+    const { startBytes } = footer;
+    return [Payload.of(bytes.subarray(offsetBytes - startBytes, endBytes - startBytes))];
   }
 
   async #readKept(offsetBytes: number, lengthBytes: number): Promise<readonly Payload[]> {
@@ -224,6 +245,7 @@ export class VersionReader {
     // After the reads that wait for it.
     this.#whole?.then(releaseAll, () => undefined);
     this.#whole = null;
+    this.#footer = null;
     this.#budget.release(this);
   }
 
