@@ -15,7 +15,7 @@ import type { BlockEntry, Placement } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
-import type { DiskFile } from "./disk.ts";
+import { type DiskFile, unlessOfDisk } from "./disk.ts";
 import type { RoomMaker } from "./eviction/make_room.ts";
 import type { FileRemovals } from "./file_removals.ts";
 import type { OpenBlocks } from "./open_blocks.ts";
@@ -192,7 +192,10 @@ export class BlockMover {
     onMoved(entry);
     await removed;
     tiers.quotas.release(from, lengthBytes);
-    await directories.at(from).trimSpares(Math.max(0, tiers.quotas.freeBytes(from)));
+    // The block has moved, even if the disk that it has left fails.
+    const allowedBytes = Math.max(0, tiers.quotas.freeBytes(from));
+    if (!tiers.quotas.isClosed(from))
+      await directories.at(from).trimSpares(allowedBytes).catch(unlessOfDisk);
     return true;
   }
 

@@ -24,6 +24,7 @@ import type { Directories } from "./directories.ts";
 import { unlessOfDisk } from "./disk.ts";
 import type { FileRemovals } from "./file_removals.ts";
 import type { FoundBlocks } from "./found_blocks.ts";
+import type { PackAdopter } from "./packs/pack.ts";
 import type { PartialBlocks } from "./partial_blocks.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
@@ -209,15 +210,16 @@ export class Recovery {
   /** A crash during a move leaves a block twice. Then its own file wins, or else the first copy. */
   async #listPacked(directory: number): Promise<void> {
     const { tiers, directories, found } = this.#parts;
-    if (tiers.quotas.isClosed(directory) || this.#isClosed) return;
-    await directories.at(directory).packs.recover({
+    if (this.#isClosed) return;
+    const adopter: PackAdopter = {
       pause: () => this.#pauses.wait(0),
       adopt(id, lengthBytes, isExpendable) {
         if (tiers.get(id) !== undefined || found.has(id)) return false;
         tiers.adopt({ id, directory, lengthBytes }).isExpendable = isExpendable;
         return true;
       },
-    });
+    };
+    await directories.at(directory).packs.recover(adopter, tiers.quotas.isClosed(directory));
   }
 
   async #listPartial(directory: number): Promise<void> {

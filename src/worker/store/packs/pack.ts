@@ -10,7 +10,7 @@
  * them, and removed with the pack.
  * @module
  */
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import type { BlockId } from "../../../base/common/ids.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
@@ -74,9 +74,14 @@ export class Pack {
     return this.#isWritten;
   }
 
-  /** Those of a written pack. */
-  get paths(): readonly string[] {
-    return [this.path, this.#indexPath, this.#markPath];
+  /**
+   * To be called before its folder is listed.
+   * @returns tells from that listing whether the written pack of now has lost a file
+   */
+  watch(): (names: ReadonlySet<string>) => boolean {
+    const files = this.#files;
+    const own = [this.path, this.#indexPath, this.#markPath].map((path) => basename(path));
+    return (names) => this.#files === files && !own.every((name) => names.has(name));
   }
 
   has(id: BlockId): boolean {
@@ -146,29 +151,34 @@ export class Pack {
     });
   }
 
-  /** Opens the files of an earlier process, or removes them if they are of no use. */
-  recover(adopter: PackAdopter): Promise<void> {
+  /**
+   * Opens the files of an earlier process, or removes them if they are of no use.
+   * @param isFailed its directory is: only a written pack is opened, and nothing is changed
+   */
+  recover(adopter: PackAdopter, isFailed: boolean): Promise<void> {
     return this.#exclusively(async () => {
       const { disk } = this.#deps;
+      const isWritten = (await disk.lengthOf(this.#markPath)) !== null;
+      if (isFailed && !isWritten) return;
       const hasIndex = (await disk.lengthOf(this.#indexPath)) !== null;
       const count = Math.min(
         hasIndex ? this.#index.load(await disk.readAll(this.#indexPath)) : 0,
         Math.ceil(((await disk.lengthOf(this.path)) ?? 0) / this.#cellBytes),
       );
-      this.#isWritten = (await disk.lengthOf(this.#markPath)) !== null;
-      const adopt = (id: BlockId, cell: number) =>
-        adopter.adopt(id, this.#index.lengthOf(cell), !this.#isWritten);
-      if (count > 0) await this.#openFiles("reuse");
+      if (count > 0) await this.#openFiles(isFailed ? "read" : "reuse");
+      this.#isWritten = isWritten;
       while (this.#cells.count < count) {
         const cell = this.#cells.append();
         const id = this.#index.idOf(cell);
         if (!this.#index.isValid(cell)) this.#cells.release(cell);
-        else if (adopt(id, cell)) this.#cellOf.set(id, cell);
+        else if (adopter.adopt(id, this.#index.lengthOf(cell), !isWritten))
+          this.#cellOf.set(id, cell);
+        else if (isFailed) this.#cells.release(cell);
         else await this.#vacate(cell);
         if (this.#cells.count % RECOVERED_PER_TURN === 0) await adopter.pause();
       }
       this.#cells.shrink();
-      await this.#truncate();
+      if (!isFailed) await this.#truncate();
     });
   }
 

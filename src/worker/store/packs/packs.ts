@@ -3,7 +3,7 @@
  * its pack.
  * @module
  */
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { ignoring } from "../../../base/common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import type { BlockFacts } from "../block_entry.ts";
@@ -49,20 +49,20 @@ export class Packs {
     return pack?.has(id) ? pack : null;
   }
 
-  async recover(adopter: PackAdopter): Promise<void> {
+  async recover(adopter: PackAdopter, isFailed: boolean): Promise<void> {
     const names = await this.#deps.disk.files(this.#folder);
     for (const size of new Set(names.toSorted().map((name) => Number(FILE_NAME.exec(name)?.[1]))))
-      if (cellBytesOf(size) === size) await this.forLength(size).recover(adopter);
+      if (cellBytesOf(size) === size) await this.forLength(size).recover(adopter, isFailed);
   }
 
   /** Whether others have deleted a file of a pack that takes only copies. Writes do not notice. */
   async areDeleted(): Promise<boolean> {
-    const written = [...this.#bySize.values()].filter(({ isWritten }) => isWritten);
-    if (written.length === 0) return false;
-    const names = new Set(await this.#deps.disk.files(this.#folder).catch(ignoring("NOT_FOUND")));
-    return written.some(
-      ({ isWritten, paths }) => isWritten && paths.some((path) => !names.has(basename(path))),
+    const watches = [...this.#bySize.values()].flatMap((pack) =>
+      pack.isWritten ? pack.watch() : [],
     );
+    if (watches.length === 0) return false;
+    const names = new Set(await this.#deps.disk.files(this.#folder).catch(ignoring("NOT_FOUND")));
+    return watches.some((hasLost) => hasLost(names));
   }
 
   /** Compacts until holes take at most so many bytes, and at most half of any pack. */

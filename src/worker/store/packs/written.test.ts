@@ -4,9 +4,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ignoring, RockpoolError } from "../../../base/common/errors.ts";
 import type { BlockId } from "../../../base/common/ids.ts";
+import { nodeWorld } from "../../../base/world/node_world.ts";
 import { Latch } from "../../../base/world/waiting.ts";
 import { Payload } from "../../../data_plane/payload.ts";
-import type { BlockStore } from "../block_store.ts";
+import { until } from "../../worker_fixture.ts";
+import { BlockStore } from "../block_store.ts";
 import { type Disk, nodeDisk } from "../disk.ts";
 import type { FileState, FileStatePort } from "../eviction/file_states.ts";
 import type { Folder } from "../store_fixture.ts";
@@ -196,4 +198,34 @@ test("a directory that fails and returns keeps its written blocks", () =>
     assert.ok(store.health.canCache);
     await store.close();
     await assertKept(folder, [1, 2]);
+  }));
+
+test("written blocks leave a directory that is read-only at the start", () =>
+  inFolder(async (folder) => {
+    const before = await openUnstored(folder);
+    await writeAll(before, [1, 2, 3]);
+    await before.close();
+    const [real, refusal] = [nodeDisk(), new RockpoolError("PERMISSION_DENIED", "Read-only")];
+    const paths = [root(folder), join(folder.path, "other")];
+    const directories = paths.map((path) => ({ path, quotaBytes: QUOTA, mediumType: "SSD" }));
+    const refuses = (path: string) => path.startsWith(root(folder));
+    const store = await BlockStore.open({
+      ...nodeWorld(),
+      options: { tiers: [{ alias: "SSD", directories }], isSynced: false },
+      disk: {
+        ...real,
+        makeDirectory: (path, mode) =>
+          refuses(path) ? Promise.reject(refusal) : real.makeDirectory(path, mode),
+        open: (path, mode) =>
+          refuses(path) && mode !== "read" ? Promise.reject(refusal) : real.open(path, mode),
+      },
+      files: leader("needed"),
+      onEvent: () => {},
+    });
+    const usedBytes = () => store.status()[0]?.directories.map((one) => one.usedBytes);
+    await store.recovery.done;
+    await until(() => usedBytes()?.[0] === 0);
+    for (const n of [1, 2, 3]) assert.deepEqual(await read(store, id(n)), bytesOf(n));
+    await store.close();
+    assert.deepEqual(usedBytes(), [0, 3 * SIZE]);
   }));
