@@ -117,9 +117,16 @@ test("a new object costs one lookup and its PUT, and an old one is still replace
   assert.deepEqual(asked.sort(), ["GET", "HEAD", "PUT"]);
   await s3.putObject({ Bucket, Key, Body: "newer" });
   assert.equal(store.texts[Key], "newer");
-  store.put("a/two/unlisted/unseen", "theirs");
-  await s3.putObject({ Bucket, Key: "a/two/unlisted/unseen", Body: "ours" });
-  assert.equal(store.texts["a/two/unlisted/unseen"], "ours");
+});
+
+test("an object replaces one that the cluster has not seen, also in a listed directory", async () => {
+  for (const directory of ["a/two", "a/two/unlisted"])
+    for (const Body of ["ours", "o".repeat(2 << 20)]) {
+      const Key = `${directory}/unseen${Body.length}`;
+      store.put(Key, "theirs");
+      await s3.putObject({ Bucket, Key, Body });
+      assert.ok(store.texts[Key] === Body && (await read(Bucket, Key)) === Body, Key);
+    }
 });
 
 test("a directory of the bucket's name comes first", async () => {
