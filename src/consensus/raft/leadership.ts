@@ -28,6 +28,7 @@ import type { Patience } from "./patience.ts";
 import { Progress } from "./progress.ts";
 import { majorityValue, quorumSize } from "./quorum.ts";
 import { ReadQueue } from "./read_index.ts";
+import { ThriftyAppends } from "./thrifty_appends.ts";
 
 type Transfer = { readonly to: MemberId; elapsedTicks: number };
 type Rejection = Extract<Message, { readonly kind: "appendRejected" }>;
@@ -51,6 +52,7 @@ export class Leadership {
   readonly #peers = new Map<MemberId, Progress>();
   readonly #reads = new ReadQueue();
   readonly #nearest: NearestVoters;
+  readonly #thrift: ThriftyAppends;
   /** Whether a read waits for heartbeats that were not sent yet. */
   #isAskDue = false;
   #confirmedReads: ReadState[] = [];
@@ -75,6 +77,7 @@ export class Leadership {
     this.#outbox = options.outbox;
     this.#patience = options.patience;
     this.#nearest = new NearestVoters(options.config.heartbeatTicks);
+    this.#thrift = new ThriftyAppends(options.config.heartbeatTicks);
     const index = this.#log.lastIndex + 1;
     this.#meetPeers(index);
     for (const id of options.supporters) this.#heard(id);
@@ -104,6 +107,7 @@ export class Leadership {
   tick(): boolean {
     this.#now += 1;
     this.#heartbeatElapsedTicks += 1;
+    this.#thrift.tick(this.#log);
     if (this.#heartbeatElapsedTicks >= this.#config.heartbeatTicks) this.#isHeartbeatDue = true;
     if (this.#transfer !== null) {
       this.#transfer.elapsedTicks += 1;
@@ -128,6 +132,7 @@ export class Leadership {
    * enough for them.
    */
   ticksToMessage(): number {
+    if (this.#thrift.isWaiting(this.#log)) return 1;
     return Math.max(1, this.#config.heartbeatTicks - this.#heartbeatElapsedTicks);
   }
 
@@ -148,6 +153,7 @@ export class Leadership {
     if (peer === undefined) return;
     invariant(matchIndex <= this.#log.lastIndex, "a peer matches no more than the leader's log");
     peer.accepted(matchIndex);
+    if (this.#membership.voters.includes(from)) this.#thrift.accepted(from, matchIndex);
     this.advanceCommit();
     this.#finishTransfer(from);
   }
@@ -264,6 +270,7 @@ export class Leadership {
   /** The voters that were asked may not be enough any more. */
   #askAnew(): void {
     this.#nearest.forget();
+    this.#thrift.forget();
     if (this.#reads.pendingContext > 0) this.#askQuorum();
   }
 
@@ -323,9 +330,12 @@ export class Leadership {
   flush(): void {
     this.#handOverIfRetired();
     this.#sendHeartbeats();
+    const isThrifty = this.#config.areAppendsThrifty === true && !this.isTransferring;
+    if (isThrifty) this.#thrift.beginRound(this.#log, this.#neededCount, this.#now);
     for (const peer of this.#peers.values()) {
       if (peer.isOfferDue(this.#now)) this.#offerSnapshot(peer);
-      this.#replicate(peer);
+      const mayWait = isThrifty && this.#membership.voters.includes(peer.id);
+      if (!(mayWait && this.#thrift.defers(peer))) this.#replicate(peer);
     }
     this.#sendTimeoutNow();
   }
@@ -349,17 +359,18 @@ export class Leadership {
     if (isForAll) {
       this.#isHeartbeatDue = false;
       this.#heartbeatElapsedTicks = 0;
-      if (this.#reads.pendingContext > 0) this.#beginRace();
+      this.#thrift.forget();
+      const { pendingContext } = this.#reads;
+      if (pendingContext > 0) this.#nearest.race(pendingContext, this.#neededCount, this.#now);
     }
     for (const peer of this.#peers.values())
       if (isForAll || nearest?.includes(peer.id) === true) this.#sendHeartbeat(peer);
   }
 
-  #beginRace(): void {
+  /** How many peers make a quorum with this node. */
+  get #neededCount(): number {
     const { voters } = this.#membership;
-    const ownCount = voters.includes(this.#config.id) ? 1 : 0;
-    const neededCount = quorumSize(voters.length) - ownCount;
-    this.#nearest.race(this.#reads.pendingContext, neededCount, this.#now);
+    return quorumSize(voters.length) - (voters.includes(this.#config.id) ? 1 : 0);
   }
 
   #sendHeartbeat(peer: Progress): void {

@@ -266,6 +266,8 @@ export type RaftConfig = {
    * default every read asks all peers.
    */
   readonly areReadsAskedNearby?: boolean;
+  /** See thrifty_appends.ts. By default every entry goes to all peers at once. */
+  readonly areAppendsThrifty?: boolean;
 };
 
 /** `leader` is also null during a transfer of leadership, when no node accepts proposals. */

@@ -1,5 +1,6 @@
 /**
  * Chooses whom a leader asks whether it still leads, when reads follow one another closely.
+ * thrifty_appends.ts does the same for entries, with their index as the context.
  *
  * A round that asks all peers is a race: the voters that answer first and make a quorum with the
  * leader are the nearest. Until the next race they alone are asked, which spares the leader and the

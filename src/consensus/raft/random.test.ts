@@ -99,6 +99,7 @@ class Run {
         appendBytesMax: 1 + this.#random.below(200),
         handOverTicksMax: this.#random.chance(0.3) ? 0 : TEST_CONFIG.electionTicksMax,
         areReadsAskedNearby: this.#random.chance(0.5),
+        areAppendsThrifty: this.#random.chance(0.5),
       },
     });
   }

@@ -215,6 +215,7 @@ function raftConfig({ thread, identity, appliedIndex, world }: SessionOptions): 
     heartbeatTicks: ticks(heartbeatMs),
     areCommitsToldLater: true,
     areReadsAskedNearby: true,
+    areAppendsThrifty: true,
     ...thread.replication,
   };
 }
