@@ -15,6 +15,7 @@ const MOVES = [
   [/(?<!\w\/)\bsrc\/(s3|rest|fuse|csi|edge|web|web_ui)\b/g, "src/front_ends/$1"],
   [/(?<!\w\/)\bsrc\/(shell|local|launch|processes)\b/g, "src/tools/$1"],
   [/\bsrc\/tools\/processes\/(process_table|pid_file|dead_mount)\b/g, "src/base/world/$1"],
+  [/\bsrc\/network\/rpc\/(grpc_server|open_server)\b/g, "test/rpc/$1"],
 ];
 
 export const followMoves = (source) =>

@@ -80,10 +80,14 @@ function changedFiles() {
 
 function assemble(folder) {
   const sources = linesOf(git("ls-files", "-co", "--exclude-standard", "--", ":!test"));
-  // The build comes last, so that it is newer than its sources.
-  for (const path of [...sources, "src/network/proto/gen", "workers-runtime/dist", "dist"].filter(
-    existsSync,
-  ))
+  // Releases had test/rpc in src/. The build comes last, so that it is newer than its sources.
+  for (const path of [
+    ...sources,
+    "test/rpc",
+    "src/network/proto/gen",
+    "workers-runtime/dist",
+    "dist",
+  ].filter(existsSync))
     cpSync(path, join(folder, path), {
       recursive: true,
       verbatimSymlinks: true,

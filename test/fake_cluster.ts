@@ -16,11 +16,11 @@ import {
   FileSystemMasterClientService,
 } from "../src/network/proto/gen/file_system_master.ts";
 import { ServiceVersionClientService } from "../src/network/proto/gen/version.ts";
-import { GrpcServer } from "../src/network/rpc/grpc_server.ts";
 import { SaslAuthentication } from "../src/network/rpc/sasl.ts";
 import { bidi, type ServiceTable, serverStream, unary } from "../src/network/rpc/service.ts";
 import { type WriteMessage, writeBlockShape } from "../src/network/rpc/write_messages.ts";
 import { heldBlocksTable } from "../src/worker/streams/data_service.ts";
+import { GrpcServer } from "./rpc/grpc_server.ts";
 
 type FakeFile = {
   readonly id: bigint;

@@ -8,6 +8,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { GrpcServer } from "../../test/rpc/grpc_server.ts";
 import { RockpoolError } from "../base/common/errors.ts";
 import { CHUNK_BYTES } from "../base/common/limits.ts";
 import { nodeWorld } from "../base/world/node_world.ts";
@@ -32,7 +33,6 @@ import { ServiceVersionClientService } from "../network/proto/gen/version.ts";
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import type { RpcChannel } from "../network/rpc/channel.ts";
 import { openChannel } from "../network/rpc/channel.ts";
-import { GrpcServer } from "../network/rpc/grpc_server.ts";
 import { SaslAuthentication } from "../network/rpc/sasl.ts";
 import type { ServiceTable } from "../network/rpc/service.ts";
 import { bidi, unary } from "../network/rpc/service.ts";
@@ -454,7 +454,6 @@ function optionsFor(
     heartbeatIntervalMs: 10,
     blockHeartbeatTimeoutMs: 3_600_000,
     pinIntervalMs: 10,
-    rpcServer: process.env["ROCKPOOL_RPC_SERVER"] === "grpc-js" ? "grpc-js" : "h2",
     windowBytes: 4 * CHUNK_BYTES,
     buildVersion: "2.9.4",
     buildRevision: "test",

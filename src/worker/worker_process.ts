@@ -19,8 +19,8 @@ import { Routing } from "../network/proto/gen/rockpool_internal.ts";
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import type { Credentials } from "../network/rpc/channel.ts";
 import { openChannel } from "../network/rpc/channel.ts";
+import { H2Server } from "../network/rpc/h2_server.ts";
 import { MasterChannel, type MasterInquiry } from "../network/rpc/master_channel.ts";
-import { openRpcServer, type RpcTransport } from "../network/rpc/open_server.ts";
 import type { ImpersonationRule, PasswordCheck } from "../network/rpc/sasl.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../network/rpc/sasl.ts";
 import type { RpcServer } from "../network/rpc/service.ts";
@@ -135,7 +135,6 @@ export type WorkerOptions = {
   readonly areUsersChecked?: boolean;
   /** How often the worker asks the leader for the list of pinned files: 1 s. */
   readonly pinIntervalMs: number;
-  readonly rpcServer: RpcTransport;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
   /** HTTP/2 window for data that clients send. */
@@ -376,7 +375,7 @@ async function open(
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
   const persister = new Persister({ ...shared, leader, fetcher, files });
-  const server = await openServer(options, deps);
+  const server = openServer(options, deps);
   const workerId = () => leader.ownId();
   server.addService(
     blockWorkerTable({
@@ -624,8 +623,8 @@ function checkedStorage({ storage }: WorkerOptions): BlockStoreOptions {
   );
 }
 
-async function openServer(options: WorkerOptions, deps: WorkerDeps): Promise<RpcServer> {
-  const { authentication, rpcServer, windowBytes, tls } = options;
+function openServer(options: WorkerOptions, deps: WorkerDeps): RpcServer {
+  const { authentication, windowBytes, tls } = options;
   const { onEvent, onCallEnd } = deps;
   const shared = {
     messageBytesMax: MESSAGE_BYTES_MAX,
@@ -637,13 +636,13 @@ async function openServer(options: WorkerOptions, deps: WorkerDeps): Promise<Rpc
     ...(onCallEnd === undefined ? {} : { onCallEnd }),
   };
   if (authentication.kind === "none")
-    return openRpcServer(rpcServer, {
+    return new H2Server({
       ...shared,
       authenticator: trustingAuthenticator(authentication.user),
     });
   const nowMs = () => deps.world.clock.monotonicMs();
   const sasl = new SaslAuthentication({ ...authentication, nowMs });
-  const server = await openRpcServer(rpcServer, { ...shared, authenticator: sasl });
+  const server = new H2Server({ ...shared, authenticator: sasl });
   server.addService(sasl.table());
   return server;
 }

@@ -23,8 +23,8 @@ import type {
 } from "../../src/master/services/ports.ts";
 import { masterServices } from "../../src/master/services/services.ts";
 import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
-import { GrpcServer } from "../../src/network/rpc/grpc_server.ts";
 import { SaslAuthentication } from "../../src/network/rpc/sasl.ts";
+import { GrpcServer } from "../rpc/grpc_server.ts";
 
 const cleanups: (() => unknown)[] = [];
 

@@ -1,6 +1,6 @@
 /**
  * Alluxio 2.9.4's own client, unmodified, mounts a folder, works below it, and unmounts it. The
- * servers use grpc-js, and those of the other files here Rockpool's own HTTP/2 engine.
+ * servers have `rockpool.rpc.server=grpc-js`, which is accepted without effect.
  * @module
  */
 import assert from "node:assert/strict";

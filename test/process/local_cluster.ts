@@ -5,7 +5,7 @@
  */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { appendFile, mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -33,11 +33,6 @@ const ASK_TIMEOUT_MS = 500;
 /** Long enough for a machine that runs other tests, too. Nothing takes longer. */
 const CONDITION_TIMEOUT_MS = 120_000;
 const START_TRIES = 3;
-
-/** ROCKPOOL_RPC_SERVER=h2 or grpc-js runs any suite on that transport. */
-const OF_THIS_RUN = Object.entries({
-  "rockpool.rpc.server": process.env["ROCKPOOL_RPC_SERVER"],
-}).flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`));
 
 const PARTS: LocalParts = {
   mainScript: MAIN,
@@ -105,9 +100,7 @@ export class LocalCluster {
     const dir = await mkdtemp(join(options.parent ?? tmpdir(), "rockpool-cluster-"));
     const offset = await freePortOffset(options.masters, options.workers);
     const quota = options.workerBytes ?? 1024 ** 3;
-    const definitions = [...OF_THIS_RUN, ...(options.definitions ?? [])].map(
-      (definition) => `-D${definition}`,
-    );
+    const definitions = (options.definitions ?? []).map((definition) => `-D${definition}`);
     const words = [
       ...["local", "start", "--dir", dir, "--port-offset", String(offset)],
       ...["--masters", String(options.masters), "--workers", String(options.workers)],
@@ -123,9 +116,6 @@ export class LocalCluster {
       const { stdout = "", stderr = "" } = error as { stdout?: string; stderr?: string }; // as documented for execFile
       throw new Error(`The cluster did not start: ${stdout}${stderr}`, { cause: error });
     }
-    // Mounts and gateways are started with the clients' configuration.
-    for (const line of OF_THIS_RUN)
-      await appendFile(join(dir, "conf", "alluxio-site.properties"), `${line}\n`);
     return new LocalCluster(dir, definitions);
   }
 

@@ -172,7 +172,7 @@ export const CommonKeys = {
   }),
   rpcServer: keySpec("rockpool.rpc.server", oneOf(["h2", "grpc-js"]), "h2", {
     scope: "SERVER",
-    doc: "What serves gRPC on the ports of masters and workers: Rockpool's own HTTP/2 engine, or grpc-js",
+    doc: "Has no effect: there is only one gRPC server",
   }),
   rockpoolLogFormat: keySpec("rockpool.log.format", oneOf(["text", "json"]), "text", {
     scope: "SERVER",

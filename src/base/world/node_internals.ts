@@ -12,7 +12,6 @@
  * @module
  */
 import { type OnReadOpts, type Server, Socket, type SocketConstructorOpts } from "node:net";
-import type { Readable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { invariant } from "../common/invariant.ts";
 
@@ -224,10 +223,4 @@ export function pollDevice(descriptor: number, reads: Reads): PolledDevice {
 /** Makes writes to a full pipe or terminal fail instead of waiting. Files have no handle. */
 export function setNonBlocking(stream: NodeJS.WriteStream): void {
   (holderOf(stream)._handle as Partial<Pipe> | undefined)?.setBlocking?.(false);
-}
-
-/** Without this, a stream of objects that a library has made reads 16 of them ahead. */
-export function readOneAhead(stream: Readable): void {
-  const state = (stream as { _readableState?: { highWaterMark: number } })._readableState;
-  if (state !== undefined) state.highWaterMark = 1;
 }

@@ -236,7 +236,7 @@ class MasterDaemon implements Daemon {
       telemetry.metrics.serveFamily(family);
     const web = await startMasterWeb(this.#context, parts, page, watch, serve);
     this.#web = web;
-    const rpc = await masterRpcServer(this.#context, parts, page, readings, watch);
+    const rpc = masterRpcServer(this.#context, parts, page, readings, watch);
     this.#rpc = rpc;
     const rpcPort = await rpc.listen(
       configuration.get(MasterKeys.bindHost),

@@ -24,7 +24,7 @@ import { Posix } from "../../network/proto/gen/posix.ts";
 import { ClusterActivity } from "../../network/proto/gen/rockpool_internal.ts";
 import { ClientSessions } from "../../network/proto/gen/sessions.ts";
 import type { RpcServerOptions } from "../../network/rpc/call_runner.ts";
-import { openRpcServer } from "../../network/rpc/open_server.ts";
+import { H2Server } from "../../network/rpc/h2_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../../network/rpc/sasl.ts";
 import type { RpcServer, ServiceTable } from "../../network/rpc/service.ts";
 import { mountSecrets } from "../../ufs/configured/mount_secrets.ts";
@@ -157,13 +157,13 @@ function observed(table: ServiceTable, watch: MasterObservers): ServiceTable {
 }
 
 /** The server, not listening yet. */
-export async function masterRpcServer(
+export function masterRpcServer(
   context: DaemonContext,
   parts: MasterParts,
   page: MasterStatusPage,
   readings: readonly Reading[],
   watch: MasterObservers,
-): Promise<RpcServer> {
+): RpcServer {
   const { configuration, telemetry, world } = context;
   const log = telemetry.listen<Parameters<NonNullable<RpcServerOptions["onEvent"]>>[0]>("rpc", {
     malformedMessage: "warn",
@@ -195,8 +195,7 @@ export async function masterRpcServer(
     if (kind === "gained") sasl.endLogins();
   });
   const authenticator = hasLogins ? sasl : trustingAuthenticator(processUser(configuration));
-  const transport = configuration.get(CommonKeys.rpcServer);
-  const server = await openRpcServer(transport, { ...options, authenticator });
+  const server = new H2Server({ ...options, authenticator });
   if (hasLogins) server.addService(sasl.table());
   for (const table of masterServices(servicePorts(context, parts, page, readings, watch)))
     server.addService(observed(table, watch));

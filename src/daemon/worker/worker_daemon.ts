@@ -137,7 +137,6 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     heartbeatIntervalMs: configuration.get(WorkerKeys.heartbeatInterval),
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,
-    rpcServer: configuration.get(CommonKeys.rpcServer),
     tls: serverTls(configuration),
     windowBytes: STREAM_WINDOW_BYTES,
     buildVersion: configuration.get(CommonKeys.version),

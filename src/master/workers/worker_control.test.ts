@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { GrpcServer } from "../../../test/rpc/grpc_server.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { blockIdOf, fileIdOf } from "../../base/common/ids.ts";
@@ -9,7 +10,6 @@ import {
   type PersistFileResponseInit,
   WorkerControl,
 } from "../../network/proto/gen/rockpool_internal.ts";
-import { GrpcServer } from "../../network/rpc/grpc_server.ts";
 import { SaslAuthentication } from "../../network/rpc/sasl.ts";
 import { type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";

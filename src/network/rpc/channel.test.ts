@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { openRpcServer, RPC_TRANSPORTS, type RpcTransport } from "../../../test/rpc/open_server.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { TestCertificates } from "../tls/certificate_fixture.ts";
 import type { ServerTls } from "../tls/door.ts";
 import { openChannel } from "./channel.ts";
-import { openRpcServer, RPC_TRANSPORTS, type RpcTransport } from "./open_server.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { ERROR_REASONS, RockpoolError } from "../../base/common/errors.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { reasonFromWire } from "./error_reason.ts";
 import { MasterChannel } from "./master_channel.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, mock, test } from "node:test";
+import { openRpcServer, RPC_TRANSPORTS, type RpcTransport } from "../../../test/rpc/open_server.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
@@ -12,7 +13,6 @@ import { SaslAuthenticationService } from "../proto/gen/sasl_server.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import type { RpcServerEvent, RpcServerOptions } from "./call_runner.ts";
 import { type Credentials, openChannel, type RpcChannel } from "./channel.ts";
-import { openRpcServer, RPC_TRANSPORTS, type RpcTransport } from "./open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "./sasl.ts";
 import { bidi, type RpcServer, type ServiceTable, serverStream, unary } from "./service.ts";
 

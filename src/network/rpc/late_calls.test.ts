@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
+import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { STATUS_CODES } from "../../base/common/errors.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { PROMPT_TRIP_MS } from "./call_runner.ts";
 import { openChannel } from "./channel.ts";
 import { MasterChannel } from "./master_channel.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "./sasl.ts";
 import { serverStream, unary } from "./service.ts";
 

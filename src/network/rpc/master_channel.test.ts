@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import { TcpProxy } from "../../../test/fakes/proxy.ts";
+import { GrpcServer } from "../../../test/rpc/grpc_server.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { MASTER_CALLS_MAX } from "../../base/common/limits.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
@@ -11,7 +12,6 @@ import {
 import { MasterRole } from "../proto/gen/master_role.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import { openChannel } from "./channel.ts";
-import { GrpcServer } from "./grpc_server.ts";
 import { LeaderRelay } from "./leader_relay.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
 import { OverdueCalls } from "./overdue_calls.ts";

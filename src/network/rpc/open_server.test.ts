@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { promises as dns } from "node:dns";
 import { mock, test } from "node:test";
+import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { FileSystemMasterWorkerService } from "../proto/gen/file_system_master.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import { TestCertificates } from "../tls/certificate_fixture.ts";
 import { openChannel } from "./channel.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 

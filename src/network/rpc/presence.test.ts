@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { MasterChannel } from "./master_channel.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { type Presence, unary } from "./service.ts";
 

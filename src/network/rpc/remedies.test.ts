@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { MasterChannel } from "./master_channel.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 

@@ -1,10 +1,10 @@
 /**
- * Opens the RPC server. `rockpool.rpc.server` chooses between Rockpool's own engine and grpc-js.
+ * Opens Rockpool's RPC server, or the reference on grpc-js, so that tests can compare the two.
  * @module
  */
-import type { RpcServerOptions } from "./call_runner.ts";
-import { H2Server } from "./h2_server.ts";
-import type { RpcServer } from "./service.ts";
+import type { RpcServerOptions } from "../../src/network/rpc/call_runner.ts";
+import { H2Server } from "../../src/network/rpc/h2_server.ts";
+import type { RpcServer } from "../../src/network/rpc/service.ts";
 
 export const RPC_TRANSPORTS = ["h2", "grpc-js"] as const;
 export type RpcTransport = (typeof RPC_TRANSPORTS)[number];

@@ -8,15 +8,13 @@
 
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import { performance } from "node:perf_hooks";
-import type { Writable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import * as grpc from "@grpc/grpc-js";
-import { RockpoolError } from "../../base/common/errors.ts";
-import { invariant } from "../../base/common/invariant.ts";
-import { RoundTrips } from "../../base/common/round_trips.ts";
-import { readOneAhead } from "../../base/world/node_internals.ts";
-import { orTimeout } from "../../base/world/waiting.ts";
-import { Payload } from "../../data_plane/payload.ts";
-import { guard, standingOf } from "../tls/door.ts";
+import { RockpoolError } from "../../src/base/common/errors.ts";
+import { invariant } from "../../src/base/common/invariant.ts";
+import { RoundTrips } from "../../src/base/common/round_trips.ts";
+import { orTimeout } from "../../src/base/world/waiting.ts";
+import { Payload } from "../../src/data_plane/payload.ts";
 import {
   type CallRules,
   CallRunner,
@@ -24,13 +22,19 @@ import {
   type RpcServerOptions,
   type Status,
   type TransportCall,
-} from "./call_runner.ts";
-import type { Incoming } from "./chunks.ts";
-import { flattened, openChunk } from "./chunks.ts";
-import { NO_REASON, REASON } from "./error_reason.ts";
-import type { MessageSink } from "./message_stream.ts";
-import { asBuffer, cancelledBy, isAbort, MessagePull, MessagePush } from "./message_stream.ts";
-import type { MethodShape } from "./service.ts";
+} from "../../src/network/rpc/call_runner.ts";
+import type { Incoming } from "../../src/network/rpc/chunks.ts";
+import { flattened, openChunk } from "../../src/network/rpc/chunks.ts";
+import { NO_REASON, REASON } from "../../src/network/rpc/error_reason.ts";
+import type { MessageSink } from "../../src/network/rpc/message_stream.ts";
+import {
+  asBuffer,
+  cancelledBy,
+  isAbort,
+  MessagePull,
+  MessagePush,
+} from "../../src/network/rpc/message_stream.ts";
+import type { MethodShape } from "../../src/network/rpc/service.ts";
 import {
   type BidiHandler,
   type Method,
@@ -40,7 +44,8 @@ import {
   type ServerStreamHandler,
   type ServiceTable,
   type UnaryHandler,
-} from "./service.ts";
+} from "../../src/network/rpc/service.ts";
+import { guard, standingOf } from "../../src/network/tls/door.ts";
 
 type Codecs = Pick<MethodShape<unknown, unknown>, "request" | "response">;
 type RawCall = grpc.ServerUnaryCall<Buffer, Buffer> | grpc.ServerDuplexStream<Buffer, Buffer>;
@@ -336,4 +341,10 @@ function serversOf(server: grpc.Server): Iterable<Http2Server> {
   const inner = server as unknown as { http2Servers?: Map<Http2Server, unknown> };
   invariant(inner.http2Servers !== undefined, "grpc-js keeps its servers there");
   return inner.http2Servers.keys();
+}
+
+/** Without this, a stream of objects that a library has made reads 16 of them ahead. */
+function readOneAhead(stream: Readable): void {
+  const state = (stream as { _readableState?: { highWaterMark: number } })._readableState;
+  if (state !== undefined) state.highWaterMark = 1;
 }
