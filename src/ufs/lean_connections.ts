@@ -31,7 +31,7 @@ export type Outgoing = {
 export type Asking = {
   readonly body?: Uint8Array;
   readonly signal?: AbortSignal | undefined;
-  /** Called once a connection is free. The request is sent soon after that, or never. */
+  /** Precedes the write to a socket, which may still be connecting, by CONFIRMED_MS at most. */
   readonly confirm?: Confirm | undefined;
 };
 

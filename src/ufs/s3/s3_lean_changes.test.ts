@@ -80,6 +80,32 @@ test("a failed change is sent once, and fails as the SDK's does", async (t) => {
   assert.equal(await remove(), true);
 });
 
+test("an error behind the status 200 is no success", async (t) => {
+  const { s3, bucket } = await taught(t);
+  const senders: boolean[] = [];
+  s3.gate = ({ headers }) => {
+    senders.push(isBySdk(headers));
+    return { status: 200, code: "InternalError" };
+  };
+  await assert.rejects(bucket.putNew("key", BYTES, "maker"), { status: "UNAVAILABLE" });
+  await assert.rejects(bucket.removeOnce("key", "etag"), { status: "UNAVAILABLE" });
+  assert.deepEqual(senders, [false, false]);
+});
+
+test("a PUT has the time that the SDK has learned from the store", async (t) => {
+  const { s3 } = await taught(t);
+  const [bucket, year] = [new S3Bucket(s3.options), new Date().getUTCFullYear() + 2];
+  s3.tellsTime = true;
+  s3.nowMs = Date.UTC(year, 5);
+  const years: string[] = [];
+  s3.gate = ({ headers }) => {
+    years.push(`${isBySdk(headers)} ${headers["x-amz-date"]?.slice(0, 4)}`);
+    return null;
+  };
+  for (const key of ["a", "b"]) await bucket.putNew(key, BYTES, "maker");
+  assert.equal(years.at(-1), `false ${year}`);
+});
+
 test("the SDK takes over from a store that refuses lean changes, after a new confirmation", async (t) => {
   const modes: string[] = [];
   const { bucket, seen, watch } = await taught(t, { onModeChange: ({ mode }) => modes.push(mode) });

@@ -62,7 +62,7 @@ export class LeanChanges {
     this.#direct = new StoreFeature("directChanges", onModeChange);
     for (const client of clients)
       onAccepted(client, /^(Put|Delete)ObjectCommand$/, (sent, key) => {
-        this.#learned.set(sent.method, templates.of(sent, key));
+        this.#learned.set(sent.method, templates.of(sent, key, client.config));
       });
   }
 
@@ -109,14 +109,20 @@ export class LeanChanges {
   }
 }
 
-function isSuccess({ status, headers }: WholeAnswer): boolean {
-  return status < 300 && !isProxyPage(headers);
+function isSuccess({ status, headers, body }: WholeAnswer): boolean {
+  return status < 300 && !isProxyPage(headers) && !isLateError(body);
+}
+
+/** A store may fail after it has sent the status 200. The SDK takes that for a 503. */
+function isLateError(body: Buffer): boolean {
+  return body.toString().trimEnd().endsWith("</Error>");
 }
 
 function errorOf(outcome: WholeAnswer | Failure): Error {
   if ("code" in outcome) return Object.assign(new Error(outcome.message), { code: outcome.code });
   const { status, body } = outcome;
-  return status < 300 ? errorOfAnswer("") : errorOfStatus(status, body.toString());
+  if (status >= 300) return errorOfStatus(status, body.toString());
+  return isLateError(body) ? errorOfStatus(503, body.toString()) : errorOfAnswer("");
 }
 
 function headersOf({ Bucket: _, Key: __, Metadata = {}, ...fields }: PutInput) {

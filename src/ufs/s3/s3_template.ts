@@ -13,6 +13,7 @@ import type { LeanRequest, Login, SmallRequest } from "./s3_lean_signer.ts";
 
 type Headers = Readonly<Record<string, string>>;
 type Sent = Parameters<Awaited<ReturnType<S3Client["config"]["signer"]>>["sign"]>[0];
+type Clock = Pick<S3Client["config"], "systemClockOffset">;
 type NodeHandler = {
   httpHandlerConfigs(): { httpAgent?: Agent; httpsAgent?: Agent; socketTimeout?: number };
 };
@@ -31,6 +32,8 @@ export type Template = {
   readonly headers: Headers;
   /** Null for a public bucket. */
   readonly region: string | null;
+  /** Each client of the SDK corrects its own clock. */
+  readonly clock: Clock;
 };
 
 /** Access points and directory buckets are signed in other ways. */
@@ -69,7 +72,8 @@ export class Templates {
   }
 
   /** Null for a request that cannot be imitated. */
-  of({ protocol, hostname, port, path, headers }: Sent, key = ""): Template | null {
+  of(sent: Sent, key = "", clock: Clock = this.#config): Template | null {
+    const { protocol, hostname, port, path, headers } = sent;
     const { authorization } = headers;
     const region = PLAIN_SIGNATURE.exec(authorization ?? "")?.[1] ?? null;
     const suffix = encodedKey(key);
@@ -91,6 +95,7 @@ export class Templates {
         Object.entries(headers).filter(([name]) => CONSTANT_HEADER.test(name)),
       ),
       region,
+      clock,
     };
   }
 
@@ -103,7 +108,7 @@ export class Templates {
     const { region } = template;
     if (region === null) return { method, path, query, headers, login: null };
     const { accessKeyId, secretAccessKey, sessionToken } = await this.#config.credentials();
-    const clockOffsetMs = this.#config.systemClockOffset;
+    const clockOffsetMs = template.clock.systemClockOffset;
     const login: Login = { region, accessKeyId, secretAccessKey, sessionToken, clockOffsetMs };
     return { method, path, query, headers, login };
   }
