@@ -39,6 +39,7 @@ const RECOVERED_PER_TURN = 4096;
 /** Moves in a written pack share a sync. */
 const MOVES_PER_SYNC = 64;
 
+type Move = { readonly from: number; readonly to: number };
 type Files = { readonly data: DiskFile; readonly index: DiskFile };
 
 export class Pack {
@@ -137,15 +138,14 @@ export class Pack {
     return this.#exclusively(async () => {
       if (this.#files === null) return;
       const { count } = this.#cells;
-      const left: number[] = [];
-      const goesOn = () => (this.#isWritten && left.length % MOVES_PER_SYNC > 0) || isWanted();
+      const moves: Move[] = [];
+      const goesOn = () => (this.#isWritten && moves.length % MOVES_PER_SYNC > 0) || isWanted();
       try {
         do this.#cells.shrink();
-        while (this.holeBytes > 0 && goesOn() && (await this.#moveLast(left)));
+        while (this.holeBytes > 0 && goesOn() && (await this.#moveLast(moves)));
       } finally {
-        // A power cut must not take an only copy that has long been on the device.
-        if (this.#isWritten && left.length > 0) await this.#sync();
-        for (const cell of left) if (cell < this.#cells.count) await this.#clear(cell);
+        if (moves.length > 0) await this.#record(moves);
+        for (const { from } of moves) if (from < this.#cells.count) await this.#clear(from);
         if (this.#cells.count < count) await this.#truncate();
       }
     });
@@ -208,17 +208,12 @@ export class Pack {
     try {
       await data.write(bytes, cell * this.#cellBytes);
       await index.write(this.#index.recordOf(cell), this.#index.positionOf(cell));
-      if (this.#deps.isSynced) await this.#sync();
+      if (this.#deps.isSynced) for (const file of [data, index]) await file.sync();
     } catch (error) {
       await this.#vacate(cell).catch(unlessOfDisk);
       throw error;
     }
     this.#cellOf.set(id, cell);
-  }
-
-  async #sync(): Promise<void> {
-    const { data, index } = this.#opened;
-    for (const file of [data, index]) await file.sync();
   }
 
   #clear(cell: number): Promise<void> {
@@ -235,21 +230,43 @@ export class Pack {
   }
 
   /**
+   * A power cut must not take an only copy that has long been on the device. So its new bytes are
+   * synced before its new record is written, and that before its old cell goes.
+   */
+  async #record(moves: readonly Move[]): Promise<void> {
+    const { data, index } = this.#opened;
+    const isSynced = this.#isWritten || this.#deps.isSynced;
+    try {
+      if (isSynced) await data.sync();
+    } finally {
+      for (const { to } of moves)
+        await index.write(this.#index.recordOf(to), this.#index.positionOf(to));
+    }
+    if (isSynced) await index.sync();
+  }
+
+  /**
    * The checksums move unchanged.
-   * @param left gets the cell, whose record is still to be cleared or cut off
+   * @param moves gets this one, of which neither record is written yet
    * @returns false when only readers keep the last cell
    */
-  async #moveLast(left: number[]): Promise<boolean> {
+  async #moveLast(moves: Move[]): Promise<boolean> {
     const last = this.#cells.count - 1;
     const id = this.#index.idOf(last);
     if (this.#cellOf.get(id) !== last) return false;
     const bytes = Buffer.alloc(this.#index.lengthOf(last));
     await this.#opened.data.read(bytes, last * this.#cellBytes);
     const hole = this.#cells.allocate();
+    try {
+      await this.#opened.data.write(bytes, hole * this.#cellBytes);
+    } catch (error) {
+      this.#cells.release(hole);
+      throw error;
+    }
     this.#index.recordOf(hole).set(this.#index.recordOf(last));
-    await this.#fill(hole, id, bytes);
+    this.#cellOf.set(id, hole);
     this.#cells.release(last);
-    left.push(last);
+    moves.push({ from: last, to: hole });
     return true;
   }
 

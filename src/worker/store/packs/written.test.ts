@@ -101,16 +101,18 @@ test("kill -9 at any step of writes and compaction keeps each acknowledged block
     });
 });
 
-test("compaction syncs the moved blocks once, before it cuts their old cells off", () =>
+test("compaction syncs the moved bytes, then their records, and then cuts the old cells off", () =>
   inFolder(async (folder) => {
     const [real, calls] = [nodeDisk(), [] as string[]];
     const disk: Disk = {
       ...real,
       async open(path, mode) {
         const file = await real.open(path, mode);
-        for (const name of ["sync", "truncate"] as const) {
-          const call = file[name].bind(file);
-          file[name] = (length: number = 0) => call(length).then(() => void calls.push(name));
+        const kind = path.endsWith(".index") ? "index" : "data";
+        for (const name of ["write", "sync", "truncate"] as const) {
+          const call = file[name].bind(file) as (...values: unknown[]) => Promise<void>;
+          file[name] = (...values: unknown[]) =>
+            call(...values).then(() => void calls.push(`${name} ${kind}`));
         }
         return file;
       },
@@ -118,7 +120,10 @@ test("compaction syncs the moved blocks once, before it cuts their old cells off
     const store = await openUnstored(folder, disk);
     await writeAll(store, [1, 2, 3, 4, 5, 6, 7]);
     for (const n of [1, 2, 3, 4]) await store.remove(id(n));
-    assert.deepEqual(calls, ["sync", "sync", "truncate", "truncate"]);
+    const steps = (kind: string) => [...Array(4).fill(`write ${kind}`), `sync ${kind}`];
+    const cuts = ["truncate index", "truncate data"];
+    assert.deepEqual(calls.slice(-12), [...steps("data"), ...steps("index"), ...cuts]);
+    assert.equal(calls.filter((call) => call.startsWith("sync")).length, 2);
     assert.equal(readFileSync(root(folder, "packs", "4096")).length, 3 * SIZE);
     await store.close();
     await assertKept(folder, [5, 6, 7]);
