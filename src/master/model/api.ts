@@ -223,6 +223,8 @@ export type CompleteFileOptions = {
   readonly contentHash: string;
   /** The last block, when its length is not committed yet. Needs the call's `writtenFileId`. */
   readonly lastBlock?: { readonly blockId: BlockId; readonly lengthBytes: number };
+  /** Records where the client has put the last block. Called only for a block of its own file. */
+  readonly locate?: (blockId: BlockId) => void;
   /** The path that the file takes in the same step. Needs the call's `writtenFileId`. */
   readonly place?: { readonly path: Path; readonly isOverwrite: boolean };
   /** Paths that must be unchanged. */

@@ -5,7 +5,7 @@
 
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { TtlAction } from "../../base/common/file_facts.ts";
-import type { InodeId } from "../../base/common/ids.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { LIST_BATCH } from "../../base/common/limits.ts";
 import { type Path, parsePath } from "../../base/common/path.ts";
 import { hostOfPeer } from "../../base/telemetry/client_names.ts";
@@ -369,9 +369,10 @@ function creations(ports: MasterServicePorts) {
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
       const asked = await writerCallOf(ports, context, options?.commonOptions);
       const call = finish.place?.isOverwrite === true ? await whileAwaited(asked, context) : asked;
-      // First, since this may be the only copy, which readers and uploads need at once.
-      if (options?.lastBlockWorkerId !== undefined && finish.lastBlock !== undefined)
-        blocks.noteCopy(workerIdFromWire(options.lastBlockWorkerId), finish.lastBlock.blockId);
+      const holder = options?.lastBlockWorkerId;
+      const locate = holder !== undefined && {
+        locate: (blockId: BlockId) => blocks.noteCopy(workerIdFromWire(holder), blockId),
+      };
       const info = await fileSystem.completeFile(call, pathOf(path), {
         ufsLengthBytes:
           options?.ufsLength === undefined
@@ -381,6 +382,7 @@ function creations(ports: MasterServicePorts) {
         persistWaitMs: options?.asyncPersistOptions?.persistenceWaitTime ?? 0,
         contentHash: options?.contentHash ?? "",
         ...finish,
+        ...locate,
       });
       return info === undefined ? {} : { fileInfo: fileInfoToWire(info) };
     }),

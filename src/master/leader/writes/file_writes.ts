@@ -4,7 +4,13 @@
  */
 
 import { hasReason, isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
-import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../base/common/ids.ts";
+import {
+  type BlockId,
+  blockIdOf,
+  containerIdOf,
+  fileIdOfBlock,
+  type InodeId,
+} from "../../../base/common/ids.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { mark } from "../../../base/common/marks.ts";
 import { keepsHeaders } from "../../../base/common/object_headers.ts";
@@ -73,6 +79,11 @@ const WAIT_MAX_MS = 2 ** 48;
 const STALE_ATTEMPTS_MAX = 8;
 
 const firstBlockOf = (fileId: InodeId) => blockIdOf(containerIdOf(fileId), 0);
+
+function locateLastBlock({ lastBlock, locate }: CompleteFileOptions, fileId: InodeId): void {
+  if (lastBlock !== undefined && fileIdOfBlock(lastBlock.blockId) === fileId)
+    locate?.(lastBlock.blockId);
+}
 
 export class FileWrites {
   readonly #parts: Parts;
@@ -247,6 +258,7 @@ export class FileWrites {
     await this.#parts.begin();
     const published = await this.#complete(call, path, options);
     if (published === null) return undefined;
+    locateLastBlock(options, published);
     await this.#parts.markers.after(call, options.place?.path ?? path, published);
     if (options.ufsLengthBytes !== null) await this.#storeOtherNames(call, published);
     const { view } = this.#parts.state;
@@ -303,6 +315,8 @@ export class FileWrites {
       ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
       : forwarded;
     if (renewal !== null) renewal.staged = receipt?.staged ?? null;
+    // This may be the only copy, which readers and uploads need as soon as it is published.
+    if (call.principal.user === lease.user) locateLastBlock(options, lease.fileId);
     try {
       const now = this.#openFile(lease.fileId)?.path ?? path;
       const plain = publishCommand(lease, now, options, receipt);
