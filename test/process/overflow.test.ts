@@ -130,8 +130,8 @@ test("a RAM disk without a free page takes more files, and its worker starts aft
   skip: reasonNotToMount(),
 }, async (t) => {
   const { ram, cluster, files, isWhole } = await startOnRamDisk(t, MIB / 8);
-  const small = bytes.subarray(0, 4096);
-  const paths = Array.from({ length: 40 }, (_, number) => `/${number}`);
+  const small = bytes.subarray(0, 1000);
+  const paths = Array.from({ length: 24 }, (_, number) => `/${number}`);
   for (const path of paths) await files.writeFile(path, small, { persistWaitMs: -1 });
   assert.equal(statfsSync(ram).bavail, 0);
   await files.writeFile("/large", bytes, { persistWaitMs: -1 });

@@ -403,7 +403,8 @@ export class FileWriter {
       spaceBytes: this.#file.blockSizeBytes,
       isPinned: this.#writeType === "ASYNC_THROUGH",
       mayOverflow: this.#mayOverflow,
-      namesWorker: this.#copyCount === 1,
+      // A file that is not queued for its store may stay for long, so it gets a block file.
+      namesWorker: this.#copyCount === 1 && this.#persistWaitMs >= 0,
     });
   }
 
