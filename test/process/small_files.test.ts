@@ -133,7 +133,7 @@ test("small files take no call from their worker, and survive its kill before th
   await admin.createDirectory("/written");
   const before = await callCount(COMMITS);
   for (const path of paths)
-    await admin.writeFile(path, path, { writeType: "ASYNC_THROUGH", persistWaitMs: -1 });
+    await admin.writeFile(path, path, { writeType: "ASYNC_THROUGH", persistWaitMs: 3_600_000 });
   assert.equal(await callCount(COMMITS), before);
   const { blocks } = await admin.getStatus(`/written/${COUNT - 1}`);
   assert.equal(blocks[0]?.locations.length, 1);
