@@ -63,8 +63,16 @@ export class Addressing {
   readonly #cluster: Cluster;
   readonly #nodes: Nodes;
   readonly #isConfined: boolean;
+  readonly #noteAlias: (node: Node) => void;
 
-  constructor(cluster: Cluster, nodes: Nodes, isConfined: boolean) {
+  /** @param noteAlias is told of a node that the kernel may reach by another name than its path */
+  constructor(
+    cluster: Cluster,
+    nodes: Nodes,
+    isConfined: boolean,
+    noteAlias: (node: Node) => void,
+  ) {
+    this.#noteAlias = noteAlias;
     this.#isConfined = isConfined;
     this.#cluster = cluster;
     this.#nodes = nodes;
@@ -105,7 +113,9 @@ export class Addressing {
       for (const node of nodes) {
         const path = await this.#locate(identity, node);
         if (path === null) throw new FuseError("ENOENT");
-        if (path !== node.path) this.#nodes.anchor(node, path);
+        if (path === node.path) continue;
+        this.#nodes.anchor(node, path);
+        this.#noteAlias(node);
       }
     }
   }

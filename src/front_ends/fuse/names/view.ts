@@ -115,7 +115,7 @@ export class View {
     this.nodes = nodes;
     this.retries = retries;
     this.accounts = accounts;
-    this.address = new Addressing(cluster, nodes, isConfined);
+    this.address = new Addressing(cluster, nodes, isConfined, (node) => this.#noteAlias(node));
     this.#leases = new DirectoryCache(cluster);
     this.#walks = new Walks(cluster, this.#leases);
     this.#validMs = validMs;
@@ -266,6 +266,10 @@ export class View {
     return parent === null ? NO_HINT : this.#leases.noteRead(identity, parent.path, name);
   }
 
+  #noteAlias(node: Node): void {
+    node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
+  }
+
   /** The kernel keeps one name of a directory, and any number of a file. */
   #isAliased(node: Node): boolean {
     return node.type !== "directory" && performance.now() < node.aliasedUntilMs;
@@ -381,7 +385,7 @@ export class View {
   nodeAt(parent: Node, name: string, known: Known): Node {
     let node = this.nodes.of(known.status, known.askedAt);
     if (node.lookups > 0 && (node.parent !== parent || node.name !== name)) {
-      node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
+      this.#noteAlias(node);
       const isMovedByOthers = parent.children.get(name) !== node && !this.#renaming.has(node);
       if (isMovedByOthers && needsNewNode(node, known)) {
         this.nodes.retire(node);
