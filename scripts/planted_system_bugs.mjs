@@ -348,6 +348,14 @@ export const PLANTED_BUGS = [
     replace: "false",
   },
   {
+    name: "movedFileKeepsItsCachedName",
+    fix: "9dbed160",
+    seed: 66244,
+    file: "src/front_ends/fuse/names/addressing.ts",
+    find: "this.#noteAlias(node);",
+    replace: "",
+  },
+  {
     name: "ttlByOwnClock",
     fix: "3aca71e7",
     plot: "surroundings",
