@@ -33,7 +33,7 @@ test("blocks are served before they are listed, damaged ones are not, and writer
       status: "ALREADY_EXISTS",
     });
     assert.deepEqual(await read(store, id(1)), pattern(100, 1));
-    for (const n of [2, 9]) assert.equal(await store.openReader(id(n)), null);
+    for (const n of [2, 9]) assert.equal(await store.openReader(id(n), true), null);
     assert.deepEqual(folder.events, [{ kind: "blockRecovery", phase: "listing", blockCount: 0 }]);
 
     listing.open();
