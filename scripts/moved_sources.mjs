@@ -16,6 +16,8 @@ const MOVES = [
   [/(?<!\w\/)\bsrc\/(shell|local|launch|processes)\b/g, "src/tools/$1"],
   [/\bsrc\/tools\/processes\/(process_table|pid_file|dead_mount)\b/g, "src/base/world/$1"],
   [/\bsrc\/network\/rpc\/(grpc_server|open_server)\b/g, "test/rpc/$1"],
+  [/\bdirectConnector(\(.*\))(?= \?\?)/g, "directConnector$1?.bulk"],
+  [/\bdirectConnector\b/g, "directConnectors"],
 ];
 
 export const followMoves = (source) =>
