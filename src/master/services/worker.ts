@@ -85,6 +85,7 @@ async function fileInfoOf(ports: MasterServicePorts, { fileId, options }: GetFil
   try {
     const info = await infoOfId(ports, fileId, isCompared);
     ports.edits.watch(info.id); // the blocks of an abandoned edit may be what fills the worker
+    // Only the question of an eviction has no options.
     if (options === undefined) ports.noteEviction?.(info.id);
     const blockId = options?.blockId;
     if (blockId === undefined || (info.revision === 0 && serialOf(blockId) === 0))

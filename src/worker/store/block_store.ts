@@ -377,7 +377,7 @@ export class BlockStore {
 
   /** Whether an under store has the block. May ask the leader. */
   async isStored(entry: BlockEntry): Promise<boolean> {
-    if (!entry.isExpendable) await this.#room.newSearch().ask([entry]);
+    if (!entry.isExpendable) await this.#room.newSearch().ask([entry], "other");
     return entry.isExpendable;
   }
 

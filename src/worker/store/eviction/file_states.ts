@@ -28,10 +28,13 @@ import type { LeaderCalls } from "../../api/worker_api.ts";
  */
 export type FileState = "safe" | "needed" | "persisting" | "writing" | "unknown";
 
+/** A question for an eviction makes the leader persist the files of staging directories. */
+export type Purpose = "eviction" | "other";
+
 /** Answers the questions of eviction. */
 export interface FileStatePort {
   /** One answer for each block, in order; never rejects. */
-  ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]>;
+  ask(blockIds: readonly BlockId[], purpose?: Purpose): Promise<readonly FileState[]>;
 }
 
 /**
@@ -86,11 +89,14 @@ export class FileStates implements FileStatePort {
     this.#needed.delete(fileId);
   }
 
-  async ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]> {
+  async ask(
+    blockIds: readonly BlockId[],
+    purpose: Purpose = "eviction",
+  ): Promise<readonly FileState[]> {
     const fileIds = blockIds.map(fileIdOfBlock);
     const answers = new Map<InodeId, Answer>();
     await forEachLimited(new Set(fileIds), PARALLEL, async (fileId) =>
-      answers.set(fileId, await this.#stateOf(fileId)),
+      answers.set(fileId, await this.#stateOf(fileId, purpose)),
     );
     return blockIds.map((id) => {
       const { state, storedRevision } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
@@ -112,18 +118,18 @@ export class FileStates implements FileStatePort {
     return (answer?.blockIds ?? []) as readonly BlockId[]; // ids of the master
   }
 
-  #stateOf(fileId: InodeId): Promise<Answer> | Answer {
+  #stateOf(fileId: InodeId, purpose: Purpose): Promise<Answer> | Answer {
     const nowMs = this.#clock.monotonicMs();
     const remembered = this.#needed.get(fileId);
     if (remembered !== undefined && nowMs < remembered.untilMs) return remembered.answer;
     if (nowMs < this.#silentUntilMs) return UNKNOWN;
-    return this.#asking.run(() => this.#find(fileId), fileId);
+    return this.#asking.run(() => this.#find(fileId, purpose), fileId);
   }
 
-  async #find(fileId: InodeId): Promise<Answer> {
+  async #find(fileId: InodeId, purpose: Purpose): Promise<Answer> {
     try {
       const answer = await withTimeLimit(
-        (signal) => this.#askLeader(fileId, signal),
+        (signal) => this.#askLeader(fileId, purpose, signal),
         ANSWER_MAX_MS,
         { timers: this.#timers },
       );
@@ -146,11 +152,11 @@ export class FileStates implements FileStatePort {
     }
   }
 
-  async #askLeader(fileId: InodeId, signal: AbortSignal): Promise<Answer> {
+  async #askLeader(fileId: InodeId, purpose: Purpose, signal: AbortSignal): Promise<Answer> {
     // A file that is renamed while the master looks for it can seem to be missing. So it counts
     // as deleted only when it is missing twice.
     for (let tries = 0; tries < 2; tries++) {
-      const info = await this.#infoOf(fileId, signal);
+      const info = await this.#infoOf(fileId, purpose, signal);
       if (info === null) continue;
       // Only an answer about this very file counts: another one may have taken its path.
       if (info.fileId !== fileId) return { state: "needed", storedRevision: null };
@@ -160,11 +166,15 @@ export class FileStates implements FileStatePort {
   }
 
   /** Null when the master knows no such file. */
-  async #infoOf(fileId: InodeId, signal: AbortSignal): Promise<Partial<FileInfo> | null> {
+  async #infoOf(
+    fileId: InodeId,
+    purpose: Purpose,
+    signal: AbortSignal,
+  ): Promise<Partial<FileInfo> | null> {
     try {
       const { fileInfo } = await this.#calls.unary(
         FileSystemMasterWorkerService.methods.GetFileInfo,
-        { fileId },
+        purpose === "eviction" ? { fileId } : { fileId, options: {} },
         { signal },
       );
       return fileInfo ?? {};

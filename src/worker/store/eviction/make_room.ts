@@ -19,7 +19,7 @@ import type { BlockEntry, Placement, Questions } from "../block_entry.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 import { AwaitedFiles } from "./awaited_files.ts";
 import { NO_SPARE_SPACE } from "./extras_first.ts";
-import type { FileState, FileStatePort } from "./file_states.ts";
+import type { FileState, FileStatePort, Purpose } from "./file_states.ts";
 import { NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
 import { type Outlook, WaitingWriters } from "./waiting_writers.ts";
 
@@ -381,8 +381,11 @@ export class RoomSearch {
   }
 
   /** Asks about blocks, and notes the answers. */
-  async ask(blocks: readonly BlockEntry[]): Promise<void> {
-    const states = await this.#files.ask(blocks.map(({ id }) => id));
+  async ask(blocks: readonly BlockEntry[], purpose?: Purpose): Promise<void> {
+    const states = await this.#files.ask(
+      blocks.map(({ id }) => id),
+      purpose,
+    );
     const nowMs = this.#clock.monotonicMs();
     for (const [at, block] of blocks.entries()) {
       const state = states[at] ?? "unknown";
