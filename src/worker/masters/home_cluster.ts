@@ -22,7 +22,7 @@ import { withTimeLimit } from "../../base/world/waiting.ts";
 import { ClusterIdentity } from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions, RpcChannel } from "../../network/rpc/channel.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
-import type { FileState, FileStatePort } from "../store/eviction/file_states.ts";
+import type { FileStatePort, Purpose } from "../store/eviction/file_states.ts";
 
 export const CLUSTER_FILE = "cluster";
 const CALL_DEADLINE_MS = 5_000;
@@ -182,10 +182,10 @@ export class HomeCluster {
    */
   only(files: FileStatePort, leader: LeaderCalls, timers: Timers): FileStatePort {
     return {
-      ask: async (blockIds: readonly BlockId[]): Promise<readonly FileState[]> => {
+      ask: async (blockIds: readonly BlockId[], purpose?: Purpose) => {
         const unknown = () => blockIds.map(() => "unknown" as const);
         if (!this.#isConfirmed) return unknown();
-        const states = await files.ask(blockIds);
+        const states = await files.ask(blockIds, purpose);
         // Masters that were formatted answer before they have asked this worker to register.
         return !states.includes("safe") || (await this.#isOwn(leader, timers)) ? states : unknown();
       },
