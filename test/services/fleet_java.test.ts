@@ -88,6 +88,7 @@ describe("Java clients on three hosts", { skip }, () => {
     await runAll("uncached", crc32(MODEL));
     assert.equal(await copies("BytesReadPerUfs"), 0);
     assert.equal(await copies("CapacityUsed", READERS), 0);
+    assert.equal(await copies("CapacityUsed"), 2, "one replica of each file");
   });
 
   test("by default, a client without passive caching leaves no replica", async (t) => {
@@ -96,6 +97,7 @@ describe("Java clients on three hosts", { skip }, () => {
     t.after(() => reader.stop());
     await runAll("same", crc32(MODEL), "/dataset", [reader]);
     assert.equal(await copies("CapacityUsed", READERS), 0);
+    assert.equal(await copies("CapacityUsed"), 2, "one replica of each file");
   });
 
   test("with the relay, a model leaves its holder once", async () => {
