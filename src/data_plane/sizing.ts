@@ -31,7 +31,7 @@ const PER_THREAD = {
   addressBytes: 256 * MiB,
   descriptorCount: 32,
 };
-/** What a process needs of its limits without any thread. */
+/** A process without threads needs this much of each limit. */
 const RESERVED = { addressBytes: 2048 * MiB, descriptorCount: 192 };
 /** A worker's shortest ranges must fit. */
 const SHARE_BYTES_MIN = 4 * MiB;

@@ -113,9 +113,9 @@ export class WholeReader extends AnswerReader {
   readonly #pieces: Buffer[] = [];
   #receivedBytes = 0;
   #framing: "length" | "chunks" | "close" = "length";
-  /** Of the body, or of its current chunk. */
+  /** The bytes still to come of the body, or of its current chunk. */
   #leftBytes = 0;
-  /** What follows the data of a chunk. */
+  /** The next line of a chunked body. */
   #expects: "size" | "blank" | "trailer" = "size";
   #partOfLine = NO_BYTES;
 

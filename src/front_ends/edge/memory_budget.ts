@@ -107,7 +107,7 @@ type Queue = {
   readonly rate: ClientRate;
   readonly waiting: Set<Entry>;
   readonly running: Set<Entry>;
-  /** What the running transfers hold. */
+  /** The memory that the running transfers hold. */
   heldBytes: number;
   /** When one was last admitted. */
   admittedMs: number;
