@@ -16,7 +16,7 @@
 import { DecodeError } from "../../base/common/bytes.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { TransientMap } from "../../base/common/transient_map.ts";
-import { faultOf, fieldOf, isInformational } from "./fields.ts";
+import { faultOf, fieldOf, isInformational, type Message } from "./fields.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, goAwayPayload, PREFACE } from "./frame.ts";
 import { FrameReader, type FrameReceiver } from "./frame_reader.ts";
 import { blockOf, HeaderBlock } from "./header_block.ts";
@@ -67,8 +67,14 @@ function faultOfMore(stream: Http2Stream, decoded: DecodedBlock, isEnd: boolean)
   if (stream.isRemoteEnded) return ErrorCode.streamClosed;
   if (decoded.isTooLong) return ErrorCode.enhanceYourCalm;
   const isFirst = !stream.hasReceivedFields;
-  const isFaulty = faultOf(decoded.fields, isFirst ? "response" : "trailers") !== null;
+  const isFaulty = !isValid(decoded, isFirst ? "response" : "trailers");
   return isFaulty || (!isFirst && !isEnd) ? ErrorCode.protocolError : null;
+}
+
+function isValid(block: DecodedBlock, message: Message): boolean {
+  if (block.validAs !== message && faultOf(block.fields, message) !== null) return false;
+  block.validAs = message;
+  return true;
 }
 
 export class Http2Connection implements FrameReceiver, StreamHost {
@@ -456,7 +462,7 @@ export class Http2Connection implements FrameReceiver, StreamHost {
     this.#lastId = id;
     if (this.streamCount >= this.#options.maxConcurrentStreams) return ErrorCode.refusedStream;
     if (decoded.isTooLong) return ErrorCode.enhanceYourCalm;
-    const isFaulty = isLoop || faultOf(decoded.fields, "request") !== null;
+    const isFaulty = isLoop || !isValid(decoded, "request");
     return isFaulty ? ErrorCode.protocolError : null;
   }
 

@@ -81,9 +81,21 @@ test("the decoder reads back any fields that encodeFields() has written", () => 
   fc.assert(
     fc.property(fc.array(field), (fields) => {
       const decoder = new HpackDecoder(0, 1e9);
-      assert.deepEqual(decoder.decode(encodeFields(fields)), { fields, isTooLong: false });
+      const decoded = { fields, isTooLong: false, validAs: null };
+      assert.deepEqual(decoder.decode(encodeFields(fields)), decoded);
     }),
   );
+});
+
+test("a repeated block is decoded once, unless it changes or reads the dynamic table", () => {
+  const decoder = new HpackDecoder(4096, 16_384);
+  const block = () => encodeFields([{ name: "a", value: "0" }]);
+  assert.equal(decoder.decode(block()), decoder.decode(block()));
+  const [addOne, addTwo, readNewest] = ["40 01 61 01 31", "40 01 61 01 32", "be"];
+  const read = [addOne, readNewest, addTwo, readNewest, addOne, readNewest].flatMap((hex) =>
+    text(decoder.decode(bytes(hex)).fields),
+  );
+  assert.deepEqual(read, ["a: 1", "a: 1", "a: 2", "a: 2", "a: 1", "a: 1"]);
 });
 
 test("invalid blocks cause a DecodeError", () => {

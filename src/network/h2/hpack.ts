@@ -3,20 +3,26 @@
  *
  * The decoder supports all of HPACK. The encoder uses only the static table and literals, not the
  * dynamic table. So its blocks are valid on any connection and in any order, and frequent ones are
- * encoded only once.
+ * encoded only once. From such a peer, they are also decoded only once.
  * @module
  */
 import { DecodeError } from "../../base/common/bytes.ts";
+import type { Message } from "./fields.ts";
 import { decodedBytesMax, decodeHuffman } from "./huffman.ts";
 import { type Field, STATIC_TABLE } from "./static_table.ts";
 
 /** Added to the lengths of name and value for the size of a field (RFC 7541, section 4.1). */
 const FIELD_OVERHEAD_BYTES = 32;
+/** Bound the decoded blocks that a connection keeps. A client repeats one for each method. */
+const KNOWN_BLOCKS_MAX = 32;
+const KNOWN_BYTES_MAX = 256;
 
 export type DecodedBlock = {
   readonly fields: readonly Field[];
   /** Whether the list is longer than allowed. Some fields are left out then. */
   readonly isTooLong: boolean;
+  /** The kind of message as which it has passed its check. */
+  validAs: Message | null;
 };
 
 function sizeOf({ name, value }: Field): number {
@@ -31,6 +37,8 @@ export class HpackDecoder {
   #tableBytes = 0;
   /** The dynamic table, newest field last. */
   readonly #table: Field[] = [];
+  /** By their bytes. Null once the peer has used the table, on which their meaning then depends. */
+  #known: Map<string, DecodedBlock> | null = new Map();
   #scratch = Buffer.allocUnsafe(256);
   #block: Buffer = this.#scratch;
   #at = 0;
@@ -46,6 +54,17 @@ export class HpackDecoder {
    * the dynamic table. @throws DecodeError; no further block can be decoded then
    */
   decode(block: Buffer): DecodedBlock {
+    if (this.#known === null || block.length > KNOWN_BYTES_MAX) return this.#decode(block);
+    const key = block.toString("latin1");
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    if (this.#known.size === KNOWN_BLOCKS_MAX) this.#known.clear();
+    const decoded = this.#decode(block);
+    this.#known?.set(key, decoded);
+    return decoded;
+  }
+
+  #decode(block: Buffer): DecodedBlock {
     this.#block = block;
     this.#at = 0;
     const fields: Field[] = [];
@@ -63,7 +82,7 @@ export class HpackDecoder {
       listBytes += sizeOf(field);
       if (listBytes <= this.#listBytesMax) fields.push(field);
     }
-    return { fields, isTooLong: listBytes > this.#listBytesMax };
+    return { fields, isTooLong: listBytes > this.#listBytesMax, validAs: null };
   }
 
   #field(first: number): Field {
@@ -86,6 +105,7 @@ export class HpackDecoder {
   }
 
   #insert(field: Field): void {
+    this.#known = null;
     const sizeBytes = sizeOf(field);
     this.#evict(this.#tableBytesMax - sizeBytes);
     if (sizeBytes > this.#tableBytesMax) return;
@@ -96,6 +116,7 @@ export class HpackDecoder {
   #resize(sizeBytes: number): void {
     if (sizeBytes > this.#tableBytesLimit)
       throw new DecodeError(`A header table of ${sizeBytes} B is larger than allowed`);
+    this.#known = null;
     this.#tableBytesMax = sizeBytes;
     this.#evict(sizeBytes);
   }
