@@ -77,7 +77,7 @@ export type MasterLinkOptions = {
    * all nodes.
    */
   readonly configuration: readonly ReportEntry[];
-  /** Metrics sent with each heartbeat: counts since the worker's start. */
+  /** Metrics sent with each regular heartbeat: counts since the worker's start. */
   readonly metrics?: () => readonly MetricInit[];
   readonly condition?: () => WorkerConditionInit;
   readonly usage?: Pick<UsageMeter, "subscribe">;
@@ -119,6 +119,8 @@ export class MasterLink {
   readonly #unsubscribe: () => void;
   /** When the oldest unsent change was recorded that may not wait for the next heartbeat. */
   #changedMs = Infinity;
+  /** When metrics and usage were last sent. Early heartbeats leave them out, as they are long. */
+  #meteredMs = -Infinity;
 
   constructor(deps: {
     readonly channel: RpcChannel;
@@ -172,6 +174,7 @@ export class MasterLink {
    * first.
    */
   async confirm(): Promise<void> {
+    this.#meteredMs = -Infinity;
     for (let turns = 0; turns < CONFIRM_TURNS_MAX && !this.#isStopped; turns++) {
       const next = new Promise<void>((resolve) => {
         this.#waiters.push({ turn: this.#turn + 1, resolve });
@@ -280,7 +283,7 @@ export class MasterLink {
   #dueMs(endedMs: number, backoffMs: number | null): number {
     if (backoffMs !== null) return endedMs + backoffMs;
     if (this.#mustRegister || this.#changeCount() >= CHANGES_PER_HEARTBEAT) return endedMs;
-    const heartbeatMs = endedMs + this.#options.heartbeatIntervalMs;
+    const heartbeatMs = this.#meteredMs + this.#options.heartbeatIntervalMs;
     if (this.#changeCount() === 0) return heartbeatMs;
     return Math.min(heartbeatMs, this.#changedMs + CHANGE_DELAY_MS);
   }
@@ -319,6 +322,7 @@ export class MasterLink {
       { deadlineMs: CALL_DEADLINE_MS },
     );
     this.#state = "registering";
+    this.#meteredMs = -Infinity;
     this.#workerId = workerId ?? null;
     const placementId = workerId && (await this.#options.placementId?.of(workerId));
     if (this.#isStopped) return; // `leave` was called meanwhile
@@ -427,10 +431,9 @@ export class MasterLink {
           addedBlocks: added.length === 0 ? [] : this.#located(added),
           options: {
             capacityBytesOnTiers: capacityOf(tiers),
-            metrics: this.#options.metrics?.(),
             condition: this.#options.condition?.(),
-            usage: this.#takeUsage?.(),
             isDecommissioned: this.#options.isDecommissioned(),
+            ...this.#takeMeters(),
           },
           lostStorage: this.#lostStorage(),
         },
@@ -442,6 +445,13 @@ export class MasterLink {
       this.#putBack(added, removed);
       throw error;
     }
+  }
+
+  #takeMeters() {
+    const nowMs = this.#world.clock.monotonicMs();
+    if (nowMs < this.#meteredMs + this.#options.heartbeatIntervalMs) return null;
+    this.#meteredMs = nowMs;
+    return { metrics: this.#options.metrics?.(), usage: this.#takeUsage?.() };
   }
 
   /**

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
+import type { BlockHeartbeatPRequest } from "../../network/proto/gen/block_master.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { until, withWorker } from "../worker_fixture.ts";
@@ -49,6 +50,35 @@ test("a standby master learns of a new block at once, not with the next regular 
       await until(() => masters.every(({ blocks }) => blocks.has(id(1))));
     },
     { masterCount: 2, heartbeatIntervalMs: 3_600_000 },
+  ));
+
+const hasMetrics = ({ options }: BlockHeartbeatPRequest) => (options?.metrics.length ?? 0) > 0;
+
+test("a heartbeat that only hastens a change has no metrics", () =>
+  withWorker(
+    async ({ masters, channel }) => {
+      const master = masters[0] ?? assert.fail();
+      await until(() => master.heartbeats.length > 0);
+      await write(channel, 1);
+      await until(() => master.blocks.has(id(1)));
+      assert.ok(hasMetrics(master.heartbeats[0] ?? assert.fail()));
+      const hastened = master.heartbeats.filter(({ addedBlocks }) => addedBlocks.length > 0);
+      assert.deepEqual(hastened.map(hasMetrics), [false]);
+    },
+    { heartbeatIntervalMs: 3_600_000 },
+  ));
+
+test("metrics keep coming while every heartbeat hastens changes", () =>
+  withWorker(
+    async ({ masters, channel }) => {
+      const { heartbeats } = masters[0] ?? assert.fail();
+      const isBusy = ({ addedBlocks }: BlockHeartbeatPRequest) => addedBlocks.length > 0;
+      for (let count = 1; heartbeats.filter(isBusy).filter(hasMetrics).length < 2; count++)
+        await write(channel, count, 1);
+      const written = heartbeats.findLast(hasMetrics)?.options?.metrics ?? [];
+      assert.ok(written.some(({ name, value = 0 }) => name === "BytesWrittenRemote" && value > 0));
+    },
+    { heartbeatIntervalMs: 200 },
   ));
 
 test("a master that was away gets the missed changes, without a new registration", () =>
