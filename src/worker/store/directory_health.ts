@@ -12,6 +12,7 @@
 
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId } from "../../base/common/ids.ts";
+import { TransientMap } from "../../base/common/transient_map.ts";
 import { formatSize } from "../../base/common/units.ts";
 import { SingleFlight } from "../../base/world/concurrency.ts";
 import type { Timer, Timers } from "../../base/world/ports.ts";
@@ -52,7 +53,7 @@ export class DirectoryHealth {
   /** The open writes of Alluxio's clients, which never go on with another worker. */
   readonly #immovable = new Set<{ readonly blockId: BlockId }>();
   /** The pending calls of other writers. */
-  readonly #movable = new Map<(error: RockpoolError) => void, BlockId>();
+  readonly #movable = new TransientMap<(error: RockpoolError) => void, BlockId>();
   readonly #parts: Parts;
   readonly #faults = new Map<number, Fault>();
   /** Their folders were missing at the last check. Whoever removes them may still be at work. */
@@ -89,11 +90,25 @@ export class DirectoryHealth {
     return () => this.#immovable.delete(writer);
   }
 
-  /** Stops waiting for a call once its block's disk hangs, however long that disk's calls get. */
-  unlessHung<T>(blockId: BlockId, call: Promise<T>): Promise<T> {
+  /**
+   * Stops waiting for a call once its block's disk hangs, however long that disk's calls get.
+   * @param onHung is called before that rejection
+   */
+  unlessHung<T>(blockId: BlockId, call: Promise<T>, onHung = () => {}): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#movable.set(reject, blockId);
-      void call.then(resolve, reject).then(() => this.#movable.delete(reject));
+      const giveUp = (error: RockpoolError) => {
+        onHung();
+        reject(error);
+      };
+      const end = <V>(settle: (outcome: V) => void, outcome: V) => {
+        this.#movable.delete(giveUp);
+        settle(outcome);
+      };
+      this.#movable.set(giveUp, blockId);
+      call.then(
+        (result) => end(resolve, result),
+        (error: unknown) => end(reject, error),
+      );
     });
   }
 
@@ -114,7 +129,8 @@ export class DirectoryHealth {
       const isHeld = [...this.#immovable].some(({ blockId }) => mayUse(blockId, directory));
       const error = stalls.check(!isHeld);
       if (error !== null && stalls.error === null)
-        for (const [reject, id] of this.#movable) if (mayUse(id, directory)) reject(error);
+        for (const [giveUp, id] of this.#movable.entries())
+          if (mayUse(id, directory)) giveUp(error);
       if (quotas.isClosed(directory)) continue;
       if (error !== null) {
         const text = `${directories.at(directory).root} is unusable: ${error.message}`;

@@ -15,17 +15,10 @@ export async function movableSink(
 ): Promise<Sink> {
   /** The call that the client no longer waits for. */
   let abandoned: Promise<unknown> | null = null;
-  async function guard<T>(call: Promise<T>): Promise<T> {
-    let isPending = true;
-    const watched = call.finally(() => {
-      isPending = false;
+  const guard = <T>(call: Promise<T>) =>
+    health.unlessHung(blockId, call, () => {
+      abandoned = call;
     });
-    try {
-      return await health.unlessHung(blockId, watched);
-    } finally {
-      if (isPending) abandoned = call;
-    }
-  }
   const abortLater = () =>
     void Promise.allSettled([abandoned])
       .then(async () => (await opening).abort())
