@@ -40,8 +40,10 @@ function bind(koffi: typeof Koffi): Libc {
   const madvise = library.func("int madvise(void *address, size_t length, int advice)");
   const fcntl = library.func("int fcntl(int fd, int command, long flags)");
   const cachestat = library.func("long syscall(long, long fd, void *range, void *stat, long)");
-  const preadv2 = orNull(() => library.func("long preadv2(int fd, void *iov, int, long at, int)"));
-  const trim = orNull(() => promisify(library.func("int malloc_trim(size_t pad)").async));
+  const preadv2 = ifPresent(() =>
+    library.func("long preadv2(int fd, void *iov, int, long at, int)"),
+  );
+  const trim = ifPresent(() => promisify(library.func("int malloc_trim(size_t pad)").async));
   const [pair, stat] = [new BigUint64Array(2), new BigUint64Array(5)];
 
   /** Kernels with `cachestat` start a read from the device even for RWF_NOWAIT, which can block. */
@@ -75,7 +77,7 @@ function bind(koffi: typeof Koffi): Libc {
 }
 
 /** For functions that musl lacks. */
-function orNull<T>(lookUp: () => T): T | null {
+function ifPresent<T>(lookUp: () => T): T | null {
   try {
     return lookUp();
   } catch {
