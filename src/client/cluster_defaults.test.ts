@@ -27,7 +27,7 @@ const DEFAULTS: MasterDefaults = {
   ]),
 };
 
-test("S0-43 of each property the innermost path counts, then the cluster", () => {
+test("S0-43 of each property the innermost path counts, then the cluster", async () => {
   const cases: readonly [string, string, string][] = [
     ["/", "THROUGH", "CACHE"],
     ["/ab", "THROUGH", "CACHE"],
@@ -37,8 +37,9 @@ test("S0-43 of each property the innermost path counts, then the cluster", () =>
     ["/a/b/c", "CACHE_THROUGH", "NO_CACHE"],
     ["/a/bc", "MUST_CACHE", "NO_CACHE"],
   ];
+  const defaults = new ClusterDefaults(asked([async () => DEFAULTS]).master);
   for (const [path, writeType, readType] of cases)
-    assert.deepEqual(typedDefaults(propertiesAt(DEFAULTS, path)), { writeType, readType }, path);
+    assert.deepEqual(await defaults.at(path, null), { writeType, readType }, path);
   const root = { cluster: new Map(), byPath: new Map([["/", new Map([[WRITE_TYPE, "THROUGH"]])]]) };
   assert.equal(typedDefaults(propertiesAt(root, "/x/y")).writeType, "THROUGH");
 });

@@ -22,8 +22,6 @@ const AGE_MAX_MS = 60_000;
 
 const NONE: MasterDefaults = { cluster: new Map(), byPath: new Map() };
 
-type Lookup = Pick<Properties, "get">;
-
 function isWithin(ancestor: string, path: string): boolean {
   return ancestor === "/" || path === ancestor || path.startsWith(`${ancestor}/`);
 }
@@ -32,16 +30,18 @@ function isWithin(ancestor: string, path: string): boolean {
  * The properties at a path: those of the innermost path that sets a property, then those of the
  * cluster.
  */
-export function propertiesAt(defaults: MasterDefaults, path: string): Properties {
-  return new Map(layersAt(defaults, path).flatMap((properties) => [...properties]));
-}
-
-/** Outermost first. */
-function layersAt({ cluster, byPath }: MasterDefaults, path: string): Properties[] {
+export function propertiesAt({ cluster, byPath }: MasterDefaults, path: string): Properties {
   const ofPaths = [...byPath]
     .filter(([ancestor]) => isWithin(ancestor, path))
     .sort(([one], [other]) => one.length - other.length);
-  return [cluster, ...ofPaths.map(([, properties]) => properties)];
+  return new Map([...cluster, ...ofPaths.flatMap(([, properties]) => [...properties])]);
+}
+
+function innermostAt({ cluster, byPath }: MasterDefaults, path: string): Properties {
+  let innermost = "";
+  for (const ancestor of byPath.keys())
+    if (ancestor.length > innermost.length && isWithin(ancestor, path)) innermost = ancestor;
+  return byPath.get(innermost) ?? cluster;
 }
 
 const integerOf = (text: string) => (/^-?\d{1,9}$/.test(text) ? Number(text) : null);
@@ -53,7 +53,7 @@ const sizeOf = (text: string) => {
 };
 
 /** Parses the properties that clients know. */
-export function typedDefaults(properties: Lookup): DefaultsAtPath {
+export function typedDefaults(properties: Properties): DefaultsAtPath {
   const read = <T>(key: string, parse: (text: string) => T | null | undefined): T | undefined => {
     const text = properties.get(key)?.trim();
     return text === undefined ? undefined : (parse(text) ?? undefined);
@@ -90,6 +90,8 @@ export class ClusterDefaults {
   readonly #master: MasterClient;
   #pending: Promise<MasterDefaults> | null = null;
   #readAtMs = Number.NEGATIVE_INFINITY;
+  /** By the innermost properties that apply, which determine the outer ones. */
+  readonly #parsed = new WeakMap<Properties, DefaultsAtPath>();
 
   constructor(master: MasterClient) {
     this.#master = master;
@@ -101,11 +103,17 @@ export class ClusterDefaults {
     return propertiesAt(await abortable(this.#current(), signal), path);
   }
 
-  /** Runs for each file, so it does not copy the cluster's hundreds of properties. */
+  /** Runs for each file, so it parses properties only once. */
   async at(path: string, signal: Signal): Promise<DefaultsAtPath> {
     throwIfAborted(signal);
-    const layers = layersAt(await abortable(this.#current(), signal), path);
-    return typedDefaults({ get: (key) => layers.findLast((one) => one.has(key))?.get(key) });
+    const all = await abortable(this.#current(), signal);
+    const innermost = innermostAt(all, path);
+    let parsed = this.#parsed.get(innermost);
+    if (parsed === undefined) {
+      parsed = typedDefaults(propertiesAt(all, path));
+      this.#parsed.set(innermost, parsed);
+    }
+    return parsed;
   }
 
   /**

@@ -41,7 +41,8 @@ export type ClientContext = {
   readonly here: Locality;
   readonly random: Random;
   readonly patience: Patience;
-  readonly replayMemory: ReplayMemory;
+  /** Default: that of the data plane. */
+  readonly replayMemory?: ReplayMemory | undefined;
   /**
    * Limits whole reads of each mount, which end by themselves. Streams are not counted, since they
    * last as long as their readers like. The key of cached blocks is null.

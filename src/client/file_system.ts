@@ -71,7 +71,7 @@ import { ChunkSize } from "./read/chunk_size.ts";
 import { BatchLoader } from "./read/load_batch.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
-import { prefetch } from "./read/prefetch.ts";
+import { type Hint, prefetch } from "./read/prefetch.ts";
 import { SaturationReport } from "./saturation_report.ts";
 import type { Guard } from "./session/guard.ts";
 import { Sessions } from "./session/sessions.ts";
@@ -133,7 +133,8 @@ const BACKGROUND_MS = 1000;
 /** A cluster's files. Any number of calls may run at once. */
 export class FileSystem {
   readonly #context: ClientContext;
-  readonly #wholeWrites = new Semaphore(WHOLE_WRITES_MAX);
+  /** Made on demand, since `guarded` makes a client for a single call. */
+  #wholeWrites: Semaphore | undefined;
   /** The options of `connect()`. */
   readonly #given: DefaultsAtPath;
   readonly #clusterDefaults: ClusterDefaults | null;
@@ -223,9 +224,7 @@ export class FileSystem {
       patience: { ...DEFAULT_PATIENCE, ...options.patience },
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
-      get replayMemory() {
-        return options.replayMemory ?? dataPlane().replayMemory;
-      },
+      replayMemory: options.replayMemory,
       readSlots: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       chunkSize: new ChunkSize(),
@@ -410,6 +409,7 @@ export class FileSystem {
       const xattr = new Map([...shown, ...(options.xattr ?? [])]);
       return this.createFile(path, { ...options, xattr, ...lease });
     };
+    this.#wholeWrites ??= new Semaphore(WHOLE_WRITES_MAX);
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 
@@ -546,8 +546,9 @@ export class FileSystem {
   }
 
   /** Hints that small files will be read soon. Busy workers skip them, unless `isLikely`. */
-  prefetch(files: readonly FileStatus[], { isLikely = false } = {}): void {
-    if (files.length > 0) this.#context.inBackground(prefetch(this.#context, { files, isLikely }));
+  prefetch(given: readonly FileStatus[] | Hint): void {
+    const hint = "files" in given ? given : { files: given, isLikely: false };
+    if (hint.files.length > 0) this.#context.inBackground(prefetch(this.#context, hint));
   }
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */

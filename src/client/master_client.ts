@@ -6,7 +6,7 @@
  * @module
  */
 
-import { randomUUID } from "node:crypto";
+import { randomInt } from "node:crypto";
 import type { AclAction, AclEntry } from "../base/common/acl.ts";
 import { RockpoolError } from "../base/common/errors.ts";
 import { orNull } from "../base/common/or_null.ts";
@@ -121,19 +121,24 @@ const BLOCKS = BlockMasterClientService.methods;
 function commonOptions(
   ttlMs = -1,
   ttlAction: TtlAction = "FREE",
+  syncIntervalMs?: number,
 ): FileSystemMasterCommonPOptionsInit {
-  return { ttl: ttlMs, ttlAction: ttlActionToWire(ttlAction), operationId: newOperationId() };
+  const operationId = newOperationId();
+  return { syncIntervalMs, ttl: ttlMs, ttlAction: ttlActionToWire(ttlAction), operationId };
 }
 
 /**
- * The low 32 bits of the time, and 90 random bits. Masters sort results by id, so those of one
+ * The low 32 bits of the time, and 96 random bits. Masters sort results by id, so those of one
  * batch share a few pages of the metastore instead of rewriting one each.
  */
 function newOperationId() {
   // Unlike randomBytes, it draws from a cache.
-  const id = Buffer.from(randomUUID().replaceAll("-", ""), "hex");
-  id.writeUInt32BE(Date.now() >>> 0);
-  return { mostSignificantBits: id.readBigInt64BE(0), leastSignificantBits: id.readBigInt64BE(8) };
+  const draw = () => randomInt(0, 2 ** 32);
+  const join = (high: number, low: number) => (BigInt(high | 0) << 32n) + BigInt(low);
+  return {
+    mostSignificantBits: join(Date.now(), draw()),
+    leastSignificantBits: join(draw(), draw()),
+  };
 }
 
 /** The condition of a change, with the masters' names. */
@@ -190,7 +195,7 @@ export class MasterClient {
   }
 
   #commonOptions(ttlMs?: number, ttlAction?: TtlAction): FileSystemMasterCommonPOptionsInit {
-    return { syncIntervalMs: this.#syncIntervalMs, ...commonOptions(ttlMs, ttlAction) };
+    return commonOptions(ttlMs, ttlAction, this.#syncIntervalMs);
   }
 
   /** Calls a method whose only options are the common ones, with a new operation id. */

@@ -101,6 +101,17 @@ export class RockpoolError extends Error {
   }
 }
 
+/** Makes a frequent error whose stack would tell nothing, and cost more than all else about it. */
+export function withoutStack<E extends Error>(make: () => E): E {
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, "stackTraceLimit", 0); // which may be frozen
+  try {
+    return make();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
+}
+
 /** True for a RockpoolError; if `status` is given, only with that status. */
 export function isRockpoolError(error: unknown, status?: StatusName): error is RockpoolError {
   return error instanceof RockpoolError && (status === undefined || error.status === status);

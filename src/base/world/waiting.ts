@@ -51,8 +51,11 @@ export function deferred<T = void>(): Deferred<T> {
 }
 
 /** Settles like `work`, or with CANCELLED when the signal fires. `work` itself goes on. */
-export async function abortable<T>(work: Promise<T>, signal: Signal): Promise<T> {
-  if (!signal) return work;
+export function abortable<T>(work: Promise<T>, signal: Signal): Promise<T> {
+  return signal ? unlessAborted(work, signal) : work;
+}
+
+async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise, resolve, reject } = deferred<T>();
   using _ = onAbort(signal, () => reject(cancelled(signal)));
   work.then(resolve, reject);

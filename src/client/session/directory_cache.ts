@@ -14,6 +14,7 @@ import { mark } from "../../base/common/marks.ts";
 import { childOf, nameOf, type Path, parentOf } from "../../base/common/path.ts";
 import { LISTING, pagesOf } from "../../base/common/recalled_paths.ts";
 import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../base/common/renewal_policy.ts";
+import { TransientMap } from "../../base/common/transient_map.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { type Hint, NO_HINT } from "../read/prefetch.ts";
@@ -78,7 +79,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   readonly #source: CacheSource<User>;
   readonly #directories = new Map<string, Directory>();
   readonly #names = new BoundedMap<string, Answer>(NAMES_MAX);
-  readonly #lookups = new Map<string, Promise<Answer>>();
+  readonly #lookups = new TransientMap<string, Promise<Answer | null>>();
   /** Those whose use has paid for a renewal. */
   readonly #renewable = new Set<Directory>();
   #memoryBytes = 0;
@@ -187,9 +188,15 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
 
   /**
    * Leases a single name.
+   * @param ask returns null for a missing name
    * @param nodeId shares a running lookup if that finds this node
    */
-  async lookUp(user: User, path: Path, ask: () => Promise<Answer>, nodeId?: bigint) {
+  async lookUp<Found extends Answer | null>(
+    user: User,
+    path: Path,
+    ask: () => Promise<Found>,
+    nodeId?: bigint,
+  ): Promise<Answer | Found> {
     const key = keyOf(user, path);
     const running = nodeId === undefined ? undefined : this.#lookups.get(key);
     if (running !== undefined && (await running.catch(() => null)) !== null) {
@@ -200,6 +207,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const lookup = ask().finally(() => this.#lookups.delete(key));
     this.#lookups.set(key, lookup);
     const answer = await lookup;
+    if (answer === null) return answer;
     const { type, isCompleted, linkCount } = answer.status;
     // The content of a hard link belongs to an inode that may not be watched.
     if (linkCount > 1) return answer;

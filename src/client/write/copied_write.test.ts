@@ -86,7 +86,7 @@ function begin(options: { spaceBytes: number; mayOverflow: boolean; isLost?: () 
   const writeChunk = () => {
     return writeChunkTo(block);
   };
-  return { block, writeChunk, committed, memory: context.replayMemory };
+  return { block, writeChunk, committed, memory: context.replayMemory ?? assert.fail() };
 }
 
 test("bytes that several copies keep count once", async () => {

@@ -96,7 +96,8 @@ export class CopiedWrite {
     workers: readonly WorkerView[],
     choose: WorkerChoice,
   ): WorkerView | null {
-    const taken = [...this.#copies].flatMap(([other, at]) => (other === copy ? [] : (at ?? [])));
+    const taken: WorkerNetAddress[] = [];
+    for (const [other, at] of this.#copies) if (other !== copy && at !== null) taken.push(at);
     const without = (nameOf: (address: WorkerNetAddress) => string) =>
       workers.filter(({ address }) => !taken.some((at) => nameOf(at) === nameOf(address)));
     const worker = choose(without(({ host }) => host)) ?? choose(without(addressKey));

@@ -132,7 +132,9 @@ export class FileOutStream extends Writable {
     return status;
   }
 
-  #drain(): Promise<void> {
+  /** Waits for earlier writes, and fails as a further one would. */
+  #drain(): Promise<void> | null {
+    if (this.writable && this.writableLength === 0) return null;
     return new Promise((resolve, reject) => {
       this.write(NO_BYTES, (error) => (error ? reject(this.errored ?? error) : resolve()));
     });

@@ -18,6 +18,7 @@ import { isFullStore } from "../../base/common/full_store.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { isQuotaExceeded } from "../../base/common/quota_error.ts";
 import { sleep, throwIfAborted, within } from "../../base/world/waiting.ts";
+import { dataPlane } from "../../data_plane/current_plane.ts";
 import {
   RequestType,
   type WriteRequestCommandInit,
@@ -26,6 +27,7 @@ import {
 import type { BidiCall } from "../../network/rpc/channel.ts";
 import { type WriteMessageInit, writeBlockShape } from "../../network/rpc/write_messages.ts";
 import type { ClientContext } from "../context.ts";
+import type { ReplayMemory } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";
@@ -108,11 +110,15 @@ export class WorkerWrite {
       throw new RockpoolError("UNAVAILABLE", `Worker ${this.#where} ended the write early`);
   }
 
-  async write(message: WriteMessageInit): Promise<void> {
+  /** @returns what to wait for before the next message, if anything */
+  write(message: WriteMessageInit): Promise<void> | null {
     if (this.#failure !== null) throw this.#failure;
     this.#lengthBytes += message.payload?.length ?? 0;
-    if (!this.#call.send(message))
-      await this.#limited(this.#call.drained(), this.#context.patience.streamStallMs, "Sending");
+    return this.#call.send(message) ? null : this.#drain();
+  }
+
+  async #drain(): Promise<void> {
+    await this.#limited(this.#call.drained(), this.#context.patience.streamStallMs, "Sending");
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -130,11 +136,11 @@ export class WorkerWrite {
    * Resolves when the worker has made everything durable and has told the masters.
    * @param isWithFile whether the client commits a block's length when it completes the file
    */
-  async close(isWithFile: boolean): Promise<void> {
+  close(isWithFile: boolean): Promise<void> {
     this.#isFinished = true;
     this.#call.send({ commitLength: this.#lengthBytes, ...(isWithFile ? { isWithFile } : {}) });
     this.#call.end();
-    await this.#limited(this.#ended, this.#context.patience.commitMs, "Committing");
+    return this.#limited(this.#ended, this.#context.patience.commitMs, "Committing");
   }
 
   /** Drops the written bytes. Does nothing after the end. */
@@ -221,6 +227,10 @@ export class PlacedWrite {
     return this.#address;
   }
 
+  get #replayMemory(): ReplayMemory {
+    return this.#context.replayMemory ?? dataPlane().replayMemory;
+  }
+
   get #where(): string {
     return this.#address === null ? "" : addressKey(this.#address);
   }
@@ -251,7 +261,7 @@ export class PlacedWrite {
     this.#lengthBytes += chunk?.lengthBytes ?? 0;
     this.#keep(message, chunk);
     try {
-      await this.#unlessSilent(stream.write(message));
+      await this.#writeTo(stream, message);
     } catch (error) {
       await this.#replayAnywhere(error, false);
     }
@@ -300,8 +310,7 @@ export class PlacedWrite {
   #keep(message: WriteMessageInit, chunk: Chunk | null): void {
     if (this.#replay === null) return;
     const isFree = chunk === null || this.#lengthBytes <= REPLAY_FREE_BYTES;
-    const { replayMemory } = this.#context;
-    if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(replayMemory))) {
+    if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(this.#replayMemory))) {
       this.#forget();
       return;
     }
@@ -313,7 +322,7 @@ export class PlacedWrite {
   #forget(): void {
     for (const { payload } of this.#replay?.splice(0) ?? []) payload?.release();
     this.#replay = null;
-    for (const chunk of this.#counted.splice(0)) chunk.forget(this.#context.replayMemory);
+    for (const chunk of this.#counted.splice(0)) chunk.forget(this.#replayMemory);
   }
 
   /** Sends all bytes so far to workers that have not failed yet, until one accepts them. */
@@ -328,7 +337,7 @@ export class PlacedWrite {
       const begunMs = performance.now();
       try {
         const stream = await this.#open(address);
-        for (const message of messages) await this.#unlessSilent(stream.write(message));
+        for (const message of messages) await this.#writeTo(stream, message);
         if (this.#isCancelled) throw this.#cancelled(); // which has emptied the list
         this.#isRepeat ||= andClose;
         if (andClose) await this.#unlessSilent(stream.close(this.#isWithFile));
@@ -344,6 +353,11 @@ export class PlacedWrite {
         else deadlineMs = Math.min(deadlineMs, this.#searchEnd(error));
       }
     }
+  }
+
+  #writeTo(stream: WorkerWrite, message: WriteMessageInit): Promise<void> | null {
+    const draining = stream.write(message);
+    return draining && this.#unlessSilent(draining);
   }
 
   /** Settles like `step`. @throws RockpoolError UNAVAILABLE when its worker should be left */

@@ -29,7 +29,7 @@ import {
   statusAnswer,
 } from "./kernel/answer.ts";
 import type { KernelCache } from "./kernel/device.ts";
-import { answering, FuseError, fuseErrorOf } from "./kernel/errno.ts";
+import { answering, type ErrnoName, FuseError, fuseErrorOf } from "./kernel/errno.ts";
 import { TRANSFER_BYTES_MAX } from "./kernel/protocol.ts";
 import type { FuseRequest, Operation, OperationOf } from "./kernel/request.ts";
 import type { Actor } from "./names/addressing.ts";
@@ -38,7 +38,7 @@ import { ExternalWrites } from "./names/external_writes.ts";
 import { type Node, Nodes } from "./names/nodes.ts";
 import { Retries } from "./names/retries.ts";
 import { type Known, View } from "./names/view.ts";
-import { Xattrs } from "./names/xattrs.ts";
+import { isSupportedXattr, Xattrs } from "./names/xattrs.ts";
 import { NO_RECORDER, ONLY, type Recorder, type SavedState, singleRow } from "./recovery/rows.ts";
 import { Space } from "./space.ts";
 import { Tree } from "./tree.ts";
@@ -51,8 +51,12 @@ export type Answer = {
   /** Releases the node or handle that it gives out, if the kernel no longer waits for it. */
   readonly undo?: () => void;
 };
-/** A whole message, the pieces of a body, or plain success. */
-type Result = Answer | Uint8Array | readonly Payload[] | undefined;
+/**
+ * A whole message, the pieces of a body, or plain success. Errors that come with every new file are
+ * results too, since throwing one costs more than such a request.
+ */
+// biome-ignore lint/suspicious/noConfusingVoidType: it is the result of functions that return nothing
+type Result = Answer | Uint8Array | readonly Payload[] | ErrnoName | void;
 
 export type MountEvent =
   /** Changes of a file have not reached the cluster. */
@@ -229,6 +233,8 @@ export class MountedFiles {
       // The kernel says the same when the process of a mount is gone.
       if (this.#isClosed) throw new FuseError("ENOTCONN");
       const result = (await this.#answer(request)) ?? [];
+      if (typeof result === "string")
+        return { header: statusAnswer(unique, constants.errno[result]) };
       if (result instanceof Uint8Array) return { header: result };
       if ("header" in result) return result;
       return { header: headerOf(unique, lengthOfAll(result)), pieces: result };
@@ -249,7 +255,7 @@ export class MountedFiles {
     this.#waits.get(unique)?.abort();
   }
 
-  async #answer(request: FuseRequest): Promise<Result> {
+  #answer(request: FuseRequest): Result | Promise<Result> {
     const { unique, operation } = request;
     const files = this.#files;
     switch (operation.kind) {
@@ -262,28 +268,27 @@ export class MountedFiles {
       case "read":
         return files.read(operation);
       case "write":
-        await files.write(operation, unique);
-        return countAnswer(unique, operation.data.length);
+        return files
+          .write(operation, unique)
+          .then(() => countAnswer(unique, operation.data.length));
       case "allocate":
-        return void (await files.allocate(operation));
+        return files.allocate(operation);
       case "flush":
-        return void (await files.flush(operation, request.pid));
+        return files.flush(operation, request.pid);
       case "fsync":
-        return void (await files.fsync(operation.handle));
+        return files.fsync(operation.handle);
       case "release":
-        return void (await files.release(operation.handle));
+        return files.release(operation.handle);
       case "testLock":
-        return lockAnswer(
-          unique,
-          await files.locks.test(files.get(operation.handle), operation.lock),
-        );
+        return files.locks
+          .test(files.get(operation.handle), operation.lock)
+          .then((lock) => lockAnswer(unique, lock));
       case "setLock":
-        return void (await this.#setLock(unique, operation));
+        return this.#setLock(unique, operation);
       case "releaseDirectory":
-        return void this.#directories.release(operation.handle);
+        return this.#directories.release(operation.handle);
       case "unknown":
-        // Python sends an ioctl with each open, and an error costs more than that open.
-        return statusAnswer(unique, constants.errno.ENOSYS);
+        return "ENOSYS"; // Python sends an ioctl with each open
       case "destroy":
       case "syncDirectory":
         return undefined;
@@ -318,7 +323,7 @@ export class MountedFiles {
     };
     try {
       const result = await this.#answerAbout(actor, node, request);
-      this.#retries.answered(request, node.name, null);
+      this.#retries.answered(request, node.name, typeof result === "string" ? result : null);
       return result;
     } catch (cause) {
       const error = fuseErrorOf(cause);
@@ -332,83 +337,91 @@ export class MountedFiles {
     return { mostSignificantBits: this.#id, leastSignificantBits: BigInt(Math.abs(unique)) };
   }
 
-  #entry(unique: number, entry: Entry): Answer {
+  #entry(unique: number, entry: Entry | null): Result {
+    if (entry === null) return "ENOENT";
     return {
       header: entryAnswer(unique, entry),
       undo: () => this.#view.nodes.forget(entry.node, 1),
     };
   }
 
-  async #answerAbout(
+  #answerAbout(
     actor: Actor,
     node: Node,
     { unique, operation }: FuseRequest,
-  ): Promise<Result> {
+  ): Result | Promise<Result> {
     const tree = this.#tree;
+    const asEntry = (entry: Entry | null) => this.#entry(unique, entry);
+    const asAttributes = (known: Known) => this.#attributes(unique, node, known);
     switch (operation.kind) {
       case "lookup":
-        return this.#entry(unique, await tree.lookup(actor, node, operation.name));
+        return tree.lookup(actor, node, operation.name).then(asEntry);
       case "getAttributes":
         this.#files.checkLength(operation.handle);
-        return this.#attributes(unique, node, await this.#view.recent(actor, node));
+        return this.#view.recent(actor, node).then(asAttributes);
       case "setAttributes":
-        return this.#attributes(unique, node, await tree.setAttributes(actor, node, operation));
+        return tree.setAttributes(actor, node, operation).then(asAttributes);
       case "makeDirectory":
-        return this.#entry(unique, await tree.makeDirectory(actor, node, operation));
+        return tree.makeDirectory(actor, node, operation).then(asEntry);
       case "makeFile":
-        return this.#entry(unique, await tree.makeFile(actor, node, operation));
+        return tree.makeFile(actor, node, operation).then(asEntry);
       case "makeSymbolicLink":
-        return this.#entry(unique, await tree.makeSymbolicLink(actor, node, operation));
+        return tree.makeSymbolicLink(actor, node, operation).then(asEntry);
       case "link":
-        return this.#entry(unique, await tree.link(actor, node, operation));
+        return tree.link(actor, node, operation).then(asEntry);
       case "readSymbolicLink":
-        return [Payload.of(await tree.readSymbolicLink(actor, node))];
+        return tree.readSymbolicLink(actor, node).then((target) => [Payload.of(target)]);
       case "unlink":
       case "removeDirectory":
-        return void (await tree.remove(actor, node, operation));
+        return tree.remove(actor, node, operation);
       case "rename":
-        return void (await tree.rename(actor, node, operation));
+        return tree.rename(actor, node, operation);
       case "access":
-        return void (await tree.access(actor, node, operation.bits));
-      case "open": {
-        const { handle, flags } = await this.#files.open(actor, node, operation.flags);
-        const undo = () => this.#inBackground("open", this.#files.cancelOpen(handle));
-        return { header: openedAnswer(unique, handle, flags), undo };
-      }
-      case "create": {
-        const { entry, handle, flags } = await this.#files.create(actor, node, operation);
-        const undo = () => {
-          this.#view.nodes.forget(entry.node, 1);
-          this.#inBackground("create", this.#files.cancelOpen(handle));
-        };
-        return { header: createdAnswer(unique, entry, handle, flags), undo };
-      }
-      case "openDirectory": {
-        const handle = await this.#directories.open(actor, node);
-        return {
-          header: openedAnswer(unique, handle, 0),
-          undo: () => this.#directories.release(handle),
-        };
-      }
+        return tree.access(actor, node, operation.bits);
+      case "open":
+        return this.#open(actor, node, operation);
+      case "create":
+        return this.#create(actor, node, operation);
+      case "openDirectory":
+        return this.#openDirectory(actor, node);
       case "readDirectory":
         return this.#directories.read(actor, unique, operation);
       case "statistics":
-        return statisticsAnswer(unique, await this.#space.statistics(actor.identity));
+        return this.#space.statistics(actor.identity).then((all) => statisticsAnswer(unique, all));
       case "listXattr":
-        return sized(unique, await this.#xattrs.list(actor, node), operation.lengthBytes);
+        return sized(unique, this.#xattrs.list(actor, node), operation.lengthBytes);
       case "getXattr":
-        return sized(
-          unique,
-          await this.#xattrs.get(actor, node, operation.name),
-          operation.lengthBytes,
-        );
+        // The kernel asks for one before each write. After this error, ls stops asking for its own.
+        if (!isSupportedXattr(operation.name)) return "EOPNOTSUPP";
+        return sized(unique, this.#xattrs.get(actor, node, operation.name), operation.lengthBytes);
       case "setXattr":
-        return void (await this.#xattrs.set(actor, node, operation));
+        return this.#xattrs.set(actor, node, operation);
       case "removeXattr":
-        return void (await this.#xattrs.remove(actor, node, operation.name));
+        return this.#xattrs.remove(actor, node, operation.name);
       default:
-        throw new FuseError("ENOSYS"); // the kernel does without, and does not ask again
+        return "ENOSYS"; // the kernel does without, and does not ask again
     }
+  }
+
+  async #open(actor: Actor, node: Node, request: OperationOf<"open">): Promise<Answer> {
+    const { handle, flags } = await this.#files.open(actor, node, request.flags);
+    const undo = () => this.#inBackground("open", this.#files.cancelOpen(handle));
+    return { header: openedAnswer(actor.unique, handle, flags), undo };
+  }
+
+  async #create(actor: Actor, parent: Node, request: OperationOf<"create">): Promise<Answer> {
+    const { entry, handle, flags } = await this.#files.create(actor, parent, request);
+    const undo = () => {
+      this.#view.nodes.forget(entry.node, 1);
+      this.#inBackground("create", this.#files.cancelOpen(handle));
+    };
+    return { header: createdAnswer(actor.unique, entry, handle, flags), undo };
+  }
+
+  async #openDirectory(actor: Actor, node: Node): Promise<Answer> {
+    const handle = await this.#directories.open(actor, node);
+    const undo = () => this.#directories.release(handle);
+    return { header: openedAnswer(actor.unique, handle, 0), undo };
   }
 
   async #attributes(unique: number, node: Node, known: Known): Promise<Uint8Array> {
@@ -427,7 +440,8 @@ export class MountedFiles {
 }
 
 /** The answer to a question for text of at most some bytes, or, with 0, for its length. */
-function sized(unique: number, value: Uint8Array, lengthBytes: number): Result {
+async function sized(unique: number, text: Promise<Uint8Array>, lengthBytes: number) {
+  const value = await text;
   if (lengthBytes === 0) return countAnswer(unique, value.length);
   if (value.length > lengthBytes) throw new FuseError("ERANGE");
   return [Payload.of(value)];

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { hasReason, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { hasReason } from "../../base/common/errors.ts";
 import type { FileType } from "../../base/common/posix.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
@@ -21,7 +21,6 @@ import { checkStorable } from "./names/storable_names.ts";
 import { type Known, type View, WRITE } from "./names/view.ts";
 
 const TYPES = Object.keys(FILE_TYPE) as FileType[];
-const NO_SUCH_NAME = new RockpoolError("NOT_FOUND", "The directory has no such name");
 
 /**
  * The nodes that the names of a removal or rename must still lead to. In a retry the kernel has
@@ -45,10 +44,16 @@ export class Tree {
     this.#external = external;
   }
 
-  async lookup(actor: Actor, parent: Node, name: string): Promise<Entry> {
+  /** Null for a missing name. */
+  async lookup(actor: Actor, parent: Node, name: string): Promise<Entry | null> {
     const view = this.#view;
-    const known =
-      (await view.leased(actor, parent, name)) ?? (await this.#find(actor, parent, name));
+    let known = await view.leased(actor, parent, name);
+    if (known === null && !(await view.lacks(actor, parent, name)))
+      known = await view.lookup(actor, parent, name);
+    if (known === null) {
+      parent.children.delete(name);
+      return null;
+    }
     const node = known.status.isDirectory ? view.nodes.find(known.status) : undefined;
     if (node !== undefined && node.path !== known.status.path) view.retries.noteMoved(actor);
     if (node !== undefined && view.mayBeRenamedTo(node, parent, name)) this.#separate(actor, node);
@@ -63,17 +68,6 @@ export class Tree {
   #separate(actor: Actor, directory: Node): void {
     if (!actor.mayBeRetry) this.#view.retries.refuseMoved(actor);
     if (!actor.isRetry) this.#view.nodes.retire(directory);
-  }
-
-  async #find(actor: Actor, parent: Node, name: string): Promise<Known> {
-    const view = this.#view;
-    try {
-      if (await view.lacks(actor, parent, name)) throw NO_SUCH_NAME;
-      return await view.lookup(actor, parent, name);
-    } catch (error) {
-      if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
-      throw error;
-    }
   }
 
   /** @param others further nodes whose paths `make` uses */

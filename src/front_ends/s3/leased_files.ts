@@ -51,7 +51,7 @@ export class LeasedFiles {
     const readType = await files.readTypeAt(path);
     if (readsBytes && readType !== "NO_CACHE") {
       const hint = this.#cache.noteRead(reader, directory, name);
-      files.prefetch(hint.files, hint);
+      files.prefetch(hint);
     }
     return files.openKnown(status, readType);
   }

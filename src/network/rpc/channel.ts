@@ -14,6 +14,7 @@ import { randomUUID } from "node:crypto";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
+import { TransientMap } from "../../base/common/transient_map.ts";
 import { abortable, throwIfAborted } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
@@ -156,6 +157,8 @@ class Http2Channel implements RpcChannel {
   #connection: Promise<Way> | null = null;
   /** Resolves after the login; null when a new login is needed. */
   #login: Promise<Login> | null = null;
+  /** The last login that has succeeded. A call need not be ready to give up its wait for that. */
+  #madeLogin: Promise<Login> | null = null;
   #loginUsedMs = 0;
   /** The last login under which calls were made. Some may still be on their way. */
   #lastChannelId: string | undefined;
@@ -163,7 +166,7 @@ class Http2Channel implements RpcChannel {
   /** What late senders get when the server has ended a call without an error. */
   #ended: RockpoolError | null = null;
   /** Functions that cancel the running calls. */
-  readonly #running = new Set<() => void>();
+  readonly #running = new TransientMap<ClientCall, () => void>();
 
   constructor(options: ChannelOptions) {
     this.address = authorityOf(options);
@@ -177,32 +180,25 @@ class Http2Channel implements RpcChannel {
   ): Promise<S> {
     const bytes = asBuffer(shape.request.encode(request));
     const way = await this.#ready(options);
-    let answer: Buffer;
-    try {
-      answer = await this.#unaryOnce(shape.path, bytes, way, options);
-    } catch (error) {
-      const anew = await this.#logInAfter(error, way, options);
-      answer = await this.#unaryOnce(shape.path, bytes, anew, options);
-    }
-    return shape.response.decode(answer);
+    let outcome = await this.#unaryOnce(shape.path, bytes, way, options);
+    if (isRefusedLogin(outcome, way))
+      outcome = await this.#unaryOnce(shape.path, bytes, await this.#anew(way, options), options);
+    if (outcome instanceof RockpoolError) throw outcome;
+    return shape.response.decode(outcome);
   }
 
-  /** Logs in again after a call whose login was refused. @throws any other error of that call */
-  async #logInAfter(error: unknown, way: Way, options: CallOptions): Promise<Way> {
-    if (!isRockpoolError(error, "UNAUTHENTICATED") || way.channelId === null) throw error;
+  /** Logs in again after a call whose login was refused. */
+  async #anew(way: Way, options: CallOptions): Promise<Way> {
     await this.#forgetLogin(way);
     return this.#ready(options);
   }
 
-  #unaryOnce(path: string, bytes: Buffer, way: Way, options: CallOptions): Promise<Buffer> {
-    return new Promise((resolve, reject) => {
+  #unaryOnce(path: string, bytes: Buffer, way: Way, options: CallOptions) {
+    return new Promise<Buffer | RockpoolError>((resolve) => {
       options.onSend?.();
-      const call = this.#begin(path, way, options, {
+      const call: ClientCall = this.#begin(path, way, options, {
         onMessages: () => {},
-        onEnd: (failure) => {
-          if (failure !== null) reject(failure);
-          else resolve(encodedMessageOf(call) ?? Buffer.alloc(0));
-        },
+        onEnd: (failure) => resolve(failure ?? encodedMessageOf(call) ?? Buffer.alloc(0)),
       });
       call.write(bytes);
       call.finishRequest();
@@ -223,8 +219,8 @@ class Http2Channel implements RpcChannel {
         yield message;
       }
     } catch (error) {
-      if (hasBegun) throw error;
-      yield* this.#streamOnce(shape, bytes, await this.#logInAfter(error, way, options), options);
+      if (hasBegun || !isRefusedLogin(error, way)) throw error;
+      yield* this.#streamOnce(shape, bytes, await this.#anew(way, options), options);
     }
   }
 
@@ -306,7 +302,7 @@ class Http2Channel implements RpcChannel {
     const connection = this.#connection;
     this.#connection = null;
     this.#login = null;
-    for (const cancel of [...this.#running]) cancel();
+    for (const cancel of [...this.#running.values()]) cancel();
     // A connection that was not made has already told its callers.
     connection?.then(({ client }) => client.drain()).catch(() => undefined);
   }
@@ -344,12 +340,12 @@ class Http2Channel implements RpcChannel {
       onMessages: handlers.onMessages,
       onEnd: (failure) => {
         signal?.removeEventListener("abort", cancel);
-        this.#running.delete(cancel);
+        this.#running.delete(call);
         if (isRockpoolError(failure, "UNAUTHENTICATED")) void this.#forgetLogin(way);
         handlers.onEnd(failure);
       },
     });
-    this.#running.add(cancel);
+    this.#running.set(call, cancel);
     signal?.addEventListener("abort", cancel);
     return call;
   }
@@ -360,7 +356,7 @@ class Http2Channel implements RpcChannel {
   }
 
   /** Connects and logs in if necessary. */
-  async #ready({ isAuthenticated, signal }: CallOptions): Promise<Way> {
+  #ready({ isAuthenticated, signal }: CallOptions): Promise<Way> {
     this.#throwIfClosed();
     throwIfAborted(signal);
     if (isAuthenticated === false || this.#options.auth.kind === "none")
@@ -369,7 +365,7 @@ class Http2Channel implements RpcChannel {
     if (this.#login === null) this.#login = this.#logIn();
     else if (nowMs - this.#loginUsedMs > LOGIN_IDLE_MS_MAX) this.#login = this.#renew(this.#login);
     this.#loginUsedMs = nowMs;
-    return abortable(this.#login, signal);
+    return this.#login === this.#madeLogin ? this.#login : abortable(this.#login, signal);
   }
 
   /** The former login ends last, or the server would conclude that its client has left. */
@@ -418,10 +414,15 @@ class Http2Channel implements RpcChannel {
 
   #logIn(): Promise<Login> {
     const login = this.#connect().then(({ client }) => this.#handshake(client));
-    // The callers get the error; the next one logs in again.
-    login.catch(() => {
-      if (this.#login === login) this.#login = null;
-    });
+    login.then(
+      () => {
+        this.#madeLogin = login;
+      },
+      () => {
+        // The callers get the error; the next one logs in again.
+        if (this.#login === login) this.#login = null;
+      },
+    );
     return login;
   }
 
@@ -475,6 +476,10 @@ class Http2Channel implements RpcChannel {
       );
     });
   }
+}
+
+function isRefusedLogin(outcome: unknown, way: Way): boolean {
+  return isRockpoolError(outcome, "UNAUTHENTICATED") && way.channelId !== null;
 }
 
 function encodedMessageOf(call: ClientCall): Buffer | null {

@@ -10,6 +10,7 @@ import {
   STATUS_CODES,
   type StatusName,
   statusName,
+  withoutStack,
 } from "../../base/common/errors.ts";
 import { TIMER_MS_MAX } from "../../base/common/limits.ts";
 import type { ChunkTag } from "../../base/kernels/block_kernel.ts";
@@ -168,12 +169,12 @@ export class ClientCall implements CallHandler, MessageSource, MessageSink {
           : `${address} answered with HTTP status ${http}: it serves no gRPC there`,
       );
     }
-    const details = percentDecode(fieldOf(this.#last, "grpc-message") ?? "");
     if (Number(status) !== STATUS_CODES.OK) {
+      const details = percentDecode(fieldOf(this.#last, "grpc-message") ?? "");
       const remedy = percentDecode(fieldOf(this.#last, REMEDY) ?? "");
       const name = statusName(Number(status));
       const reason = reasonFromWire(fieldOf(this.#last, REASON) ?? null, name, details);
-      return new RockpoolError(name, details, remedy, { reason });
+      return withoutStack(() => new RockpoolError(name, details, remedy, { reason }));
     }
     if (isWhole) return null;
     return new RockpoolError("INTERNAL", `${address} cut off a message`);

@@ -28,7 +28,7 @@ import {
 import { KnownMaster } from "./known_master.ts";
 import { isOperation, stopwatch, withAge } from "./operation_age.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
-import { DEFAULT_RETRY_POLICY, Retries, type RetryPolicy } from "./retry.ts";
+import { DEFAULT_RETRY_POLICY, mayPass, Retries, type RetryPolicy } from "./retry.ts";
 import { ENCODED, type MethodShape } from "./service.ts";
 
 type Address = { readonly host: string; readonly port: number };
@@ -86,6 +86,7 @@ export class MasterChannel {
   #inquiredMs = Number.NEGATIVE_INFINITY;
   readonly #finder: PrimaryFinder;
   readonly #retry: RetryPolicy;
+  readonly #firstRetry: RetryPolicy;
   readonly #firstAnswerMs: number;
   readonly #onRetry: RetryListener;
   #answeredLast: number | null = null;
@@ -101,6 +102,8 @@ export class MasterChannel {
   constructor(options: MasterChannelOptions) {
     this.#retry = options.retry ?? DEFAULT_RETRY_POLICY;
     this.#firstAnswerMs = options.firstAnswerMs ?? Number.POSITIVE_INFINITY;
+    const budgetMs = Math.min(this.#retry.budgetMs, this.#firstAnswerMs);
+    this.#firstRetry = { ...this.#retry, budgetMs };
     this.#onRetry = options.onRetry ?? (() => {});
     // Every call that waits for a retry adds a listener.
     setMaxListeners(0, this.#closed.signal);
@@ -129,7 +132,7 @@ export class MasterChannel {
    * @throws RockpoolError CANCELLED when the signal ended the call; UNKNOWN when there was no
    * answer within `settleMs`
    */
-  async unary<Q, S, QInit, SInit>(
+  unary<Q, S, QInit, SInit>(
     shape: MethodShape<Q, S, QInit, SInit>,
     request: NoInfer<QInit>,
     options: MasterCallOptions = {},
@@ -138,17 +141,12 @@ export class MasterChannel {
     if (signal === undefined || settleMs === undefined)
       return this.#limitedUnary(shape, request, options);
     const settling = new DelayedAbort(signal, settleMs);
-    try {
-      return await this.#limitedUnary(shape, request, {
-        ...options,
-        signal: settling.signal,
-        onSend: settling.onSend,
-      });
-    } catch (error) {
-      throw settling.isInVain ? unknownOutcome(shape.path, settleMs, error) : error;
-    } finally {
-      settling.end();
-    }
+    const delayed = { ...options, signal: settling.signal, onSend: settling.onSend };
+    return this.#limitedUnary(shape, request, delayed)
+      .catch((error: unknown) => {
+        throw settling.isInVain ? unknownOutcome(shape.path, settleMs, error) : error;
+      })
+      .finally(() => settling.end());
   }
 
   /**
@@ -173,16 +171,19 @@ export class MasterChannel {
     const retries = this.#patience();
     const ageMs = stopwatch();
     for (;;) {
-      const index = await this.#find(retries.remainingMs(performance.now()), options.signal);
+      const index = this.#finder.leader ?? (await this.#find(retries, options.signal));
       if (retries.failures > 0 && isOperation(request))
         bytes = shape.request.encode(withAge(request, ageMs()));
       const { channel, calls } = this.#masterAt(index);
+      const endWait = shape.isLongPoll ? null : calls.begin();
       try {
-        const answering = channel.unary(encoded, bytes, options);
-        const answer = await (shape.isLongPoll ? answering : answering.finally(calls.begin()));
+        const answer = await channel.unary(encoded, bytes, options);
+        endWait?.();
         this.#heard(index);
         return answer;
       } catch (error) {
+        endWait?.();
+        if (!mayPass(error)) throw error;
         await this.#afterFailure(error, index, retries, options.signal);
       }
     }
@@ -201,7 +202,7 @@ export class MasterChannel {
     const bytes = shape.request.encode(request);
     const retries = this.#patience();
     for (;;) {
-      const index = await this.#find(retries.remainingMs(performance.now()), options.signal);
+      const index = this.#finder.leader ?? (await this.#find(retries, options.signal));
       let hasBegun = false;
       const { channel, calls } = this.#masterAt(index);
       let endWait = calls.begin();
@@ -215,7 +216,7 @@ export class MasterChannel {
         this.#heard(index);
         return;
       } catch (error) {
-        if (hasBegun) throw error;
+        if (hasBegun || !mayPass(error)) throw error;
         await this.#afterFailure(error, index, retries, options.signal);
       } finally {
         endWait();
@@ -235,8 +236,8 @@ export class MasterChannel {
     this.#answeredLast = index;
     this.#isLed = true;
     this.#informant = index;
-    if (this.#closed.signal.aborted) return;
-    this.#membersTimer ??= setInterval(() => void this.#askForMembers(), MEMBERS_EVERY_MS).unref();
+    if (this.#membersTimer !== undefined || this.#closed.signal.aborted) return;
+    this.#membersTimer = setInterval(() => void this.#askForMembers(), MEMBERS_EVERY_MS).unref();
   }
 
   async #askForMembers(): Promise<void> {
@@ -249,17 +250,12 @@ export class MasterChannel {
    * The time limit is longer once a leader has answered, so that a change of leader is waited out.
    */
   #patience(): Retries {
-    const { budgetMs } = this.#retry;
-    const limitMs = this.#isLed ? budgetMs : this.#firstAnswerMs;
-    return new Retries(
-      { ...this.#retry, budgetMs: Math.min(budgetMs, limitMs) },
-      performance.now(),
-    );
+    return new Retries(this.#isLed ? this.#retry : this.#firstRetry, performance.now());
   }
 
-  async #find(budgetMs: number, signal: AbortSignal | undefined): Promise<number> {
+  async #find(retries: Retries, signal: AbortSignal | undefined): Promise<number> {
     try {
-      return await this.#search(budgetMs, signal);
+      return await this.#search(retries.remainingMs(performance.now()), signal);
     } catch (error) {
       if (isRockpoolError(error, "UNAVAILABLE")) this.#isLed = false;
       throw error;
@@ -269,8 +265,7 @@ export class MasterChannel {
   async #search(budgetMs: number, signal: AbortSignal | undefined): Promise<number> {
     // A single address needs no search, but its master may know others.
     if (this.#masters.length === 1 && !this.#isLed) void this.#masterAt(0).refresh();
-    if (this.#inquire === null || this.#finder.leader !== null)
-      return this.#finder.find(budgetMs, signal);
+    if (this.#inquire === null) return this.#finder.find(budgetMs, signal);
     // Known masters are asked at once, since the inquiry may take a while.
     if (this.#masters.length === 0) await this.#firstInquiry(budgetMs, signal);
     const found = new AbortController();

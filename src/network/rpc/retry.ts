@@ -43,6 +43,11 @@ const RETRIED: Readonly<Partial<Record<StatusName, "always" | "doubtful">>> = {
   UNIMPLEMENTED: "doubtful",
 };
 
+/** False for an error after which no call is repeated. */
+export function mayPass(error: unknown): boolean {
+  return error instanceof RockpoolError && RETRIED[error.status] !== undefined;
+}
+
 /** Counts the tries of one call. */
 export class Retries {
   readonly #policy: RetryPolicy;

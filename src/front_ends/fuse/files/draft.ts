@@ -20,7 +20,7 @@ import { instantOf, type NewAttributes, type PosixAttributes } from "../../../ba
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../../client/file_system.ts";
 import type { Identity } from "../host/identities.ts";
-import { type Node, versionOf } from "../names/nodes.ts";
+import { isSameVersion, type Node } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft, SavedLease } from "../recovery/rows.ts";
 import { readDraft, writeDraft } from "../recovery/saved_draft.ts";
@@ -306,16 +306,14 @@ export class Draft {
     // Its publication takes none, and the masters order only those that reach an open file.
     if (first?.isWriteThrough)
       await this.#versions.setAttributes(base, attributes).catch(ignoring());
-    await this.#finishStream();
+    if (this.stream !== null) await this.#finishStream(this.stream);
     const { status, isMerged } = await this.#commitContent(base, options);
     if (first?.isReplaced) return { status, isMerged }; // they are not for the next version
     return { status: await this.#versions.setAttributes(status, attributes), isMerged };
   }
 
   /** Gives the stream all bytes, or else detaches it. */
-  async #finishStream(): Promise<void> {
-    const { stream } = this;
-    if (stream === null) return;
+  async #finishStream(stream: Upload): Promise<void> {
     if (stream.isOutdated && stream.isWriteThrough) return this.detach();
     await this.streamTail(this.extents.lengthOver(0));
     if (!stream.isOutdated) return;
@@ -340,7 +338,7 @@ export class Draft {
         const { status, isMerged } = await (this.isWhole
           ? this.#commitWhole(replaced)
           : this.#versions.edit(target, this.extents, { ...options, ...editing }));
-        return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
+        return { status, isMerged: isMerged || !isSameVersion(target, base) };
       } catch (error) {
         if (!isOvertaken(error) || !isRepeatable || attempt === ATTEMPTS_MAX) throw error;
       }

@@ -38,7 +38,8 @@ function cut(extent: Extent, from: number, to: number): Extent {
 /** Drops empty extents, and joins those that continue each other. */
 function joined(extents: readonly Extent[]): Extent[] {
   const result: Extent[] = [];
-  for (const next of extents.filter(({ start, end }) => start < end)) {
+  for (const next of extents) {
+    if (next.start >= next.end) continue;
     const last = result.at(-1);
     invariant(last === undefined || last.end <= next.start, "extents are sorted and disjoint");
     const isAdjacent = last?.source === next.source && last.end === next.start;
@@ -85,7 +86,9 @@ export class Extents {
   }
 
   get writtenBytes(): number {
-    return [...this.#bytesBySource.values()].reduce((sum, bytes) => sum + bytes, 0);
+    let sum = 0;
+    for (const bytes of this.#bytesBySource.values()) sum += bytes;
+    return sum;
   }
 
   uses(source: Bytes | null): boolean {
@@ -141,13 +144,15 @@ export class Extents {
 
   /** Splits a range into parts that are contiguous in the scratch, and allocates missing pages. */
   #slotsOf(range: Range): Extent[] {
-    const slotOf = (page: number) => {
-      const [start, position] = [page * PAGE_BYTES, this.#pages.size * PAGE_BYTES];
-      if (!this.#pages.has(page)) this.#pages.set(page, position);
-      const slot = { start, end: start + PAGE_BYTES, position: this.#pages.get(page) ?? position };
-      return cut({ source: null, ...slot }, range.start, range.end);
-    };
-    return joined([...pagesOf(range)].map(slotOf));
+    const slots: Extent[] = [];
+    for (let page = Math.floor(range.start / PAGE_BYTES); page * PAGE_BYTES < range.end; page++) {
+      const position = this.#pages.get(page) ?? this.#pages.size * PAGE_BYTES;
+      this.#pages.set(page, position);
+      const start = page * PAGE_BYTES;
+      const slot = { start, end: start + PAGE_BYTES, source: null, position };
+      slots.push(cut(slot, range.start, range.end));
+    }
+    return joined(slots);
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
@@ -197,17 +202,20 @@ export class Extents {
   async #read(base: Bytes, { start, end }: Range): Promise<Uint8Array> {
     const extents = this.within({ start, end });
     const isCovered = extents[0]?.start === start && extents[0].end === end;
+    const parts: Extent[] = [];
+    for (const one of extents) parts.push(...(one.source ? [one] : this.#slotsOf(one)));
+    if (isCovered && parts.length === 1) return this.#bytesOf(parts[0] as Extent);
     const baseBytes = Math.min(end, base.lengthBytes, this.#truncatedBytes) - start;
     const below = isCovered || baseBytes <= 0 ? [] : await base.read(start, baseBytes);
     const into = below.length === 0 ? Buffer.alloc(end - start) : Buffer.concat(below, end - start);
-    for (const part of extents.flatMap((one) => (one.source ? [one] : this.#slotsOf(one)))) {
-      const { source, position } = part;
-      const bytes = source
-        ? Buffer.concat(await source.read(position, part.end - part.start))
-        : await this.#scratch.read(position, part.end - part.start);
-      into.set(bytes, part.start - start);
-    }
+    for (const part of parts) into.set(await this.#bytesOf(part), part.start - start);
     return into;
+  }
+
+  /** A copy. */
+  #bytesOf({ source, position, start, end }: Extent): Promise<Uint8Array> {
+    if (source === null) return this.#scratch.read(position, end - start);
+    return source.read(position, end - start).then((pieces) => Buffer.concat(pieces, end - start));
   }
 
   /** Moves the bytes of a source to another. They go in the order in which a commit reads them. */

@@ -229,8 +229,7 @@ export class OpenFiles {
     const { node, status } = file;
     if (node.openCount > 1 || !status.isPersisted) return;
     const client = await file.clientOf(identity);
-    const hint = this.#view.noteRead(identity, node);
-    client.files.prefetch(hint.files, hint);
+    client.files.prefetch(this.#view.noteRead(identity, node));
     try {
       const reader = file.readerOf(client);
       await reader.prefetch();
@@ -282,9 +281,9 @@ export class OpenFiles {
       isExclusive: mode.isExclusive,
       isReleased: false,
     };
-    if (created !== null) file.created(handle, created, mode.appends);
+    if (created !== null) file.created(handle, created, mode.appends && !truncates);
     else if (writes) file.noteLaterWriter();
-    if (truncates) await file.empty(handle);
+    if (truncates && created === null) await file.empty(handle);
     this.#register(handle);
     const version = versionOf(file.status);
     if (node.lengthVersion !== version && created === null)
@@ -337,8 +336,8 @@ export class OpenFiles {
   /** Another host has made the file since the kernel looked for it. */
   async #openInstead(actor: Actor, parent: Node, { name, flags }: OperationOf<"create">) {
     const view = this.#view;
-    const known = await answering(view.lookup(actor, parent, name), { NOT_FOUND: "ESTALE" });
-    if (known.status.type !== "file") throw new FuseError("ESTALE");
+    const known = await view.lookup(actor, parent, name);
+    if (known?.status.type !== "file") throw new FuseError("ESTALE");
     const node = view.nodeAt(parent, name, known);
     try {
       const opened = await this.open({ ...actor, isRetry: true, mayBeRetry: true }, node, flags);
@@ -478,8 +477,8 @@ export class OpenFiles {
   }
 
   /** The last descriptor of an open is closed. No program waits for this. */
-  async release(number: number): Promise<void> {
-    await this.#release(this.get(number));
+  release(number: number): Promise<void> {
+    return this.#release(this.get(number));
   }
 
   /** A signal has ended the open before its answer, so the kernel will not release it. */

@@ -97,9 +97,11 @@ export class Spool {
   }
 }
 
+const NO_MEMORY = Buffer.alloc(0);
+
 export class Scratch {
   readonly #spool: Spool;
-  #memory = Buffer.alloc(0);
+  #memory = NO_MEMORY;
   #file: FileHandle | null = null;
   #lengthBytes = 0;
   /** The file's share of the spool: its longest length. */
@@ -130,7 +132,9 @@ export class Scratch {
   async #makeRoom(lengthBytes: number): Promise<void> {
     if (this.#file === null && lengthBytes <= MEMORY_BYTES_MAX) {
       if (lengthBytes <= this.#memory.length) return;
-      const larger = Buffer.alloc(Math.min(MEMORY_BYTES_MAX, Math.max(4096, lengthBytes * 2)));
+      const larger = Buffer.alloc(
+        Math.min(MEMORY_BYTES_MAX, Math.max(lengthBytes, 2 * this.#memory.length)),
+      );
       this.#memory.copy(larger, 0, 0, this.#lengthBytes);
       this.#memory = larger;
       return;
@@ -149,7 +153,7 @@ export class Scratch {
       throw error;
     }
     this.#file = file;
-    this.#memory = Buffer.alloc(0);
+    this.#memory = NO_MEMORY;
   }
 
   async write(offsetBytes: number, bytes: Uint8Array): Promise<void> {
@@ -222,7 +226,7 @@ export class Scratch {
     this.#takenBytes = 0;
     if (this.#file !== null) await this.#spool.close(this.#file);
     this.#file = null;
-    this.#memory = Buffer.alloc(0);
+    this.#memory = NO_MEMORY;
     this.#lengthBytes = 0;
   }
 }

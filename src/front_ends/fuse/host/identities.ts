@@ -33,13 +33,17 @@ export class Identities {
     this.#accounts = accounts;
   }
 
-  async of({ uid, gid, pid }: Caller): Promise<Identity> {
+  of(caller: Caller): Identity | Promise<Identity> {
+    const { uid, gid, pid } = caller;
     if (this.#soleUser !== null)
       return { uid, user: this.#soleUser, groups: [], key: this.#soleUser };
     const known = this.#byThread.get(pid);
+    const isKnown = known?.identity.uid === uid && known.gid === gid;
+    return isKnown && performance.now() < known.endMs ? known.identity : this.#find(caller);
+  }
+
+  async #find({ uid, gid, pid }: Caller): Promise<Identity> {
     const nowMs = performance.now();
-    if (known?.identity.uid === uid && known.gid === gid && nowMs < known.endMs)
-      return known.identity;
     const gids = [...new Set([gid, ...supplementaryGroups(pid)])];
     const user = await this.#accounts.users.nameOf(uid);
     const groups = await Promise.all(gids.map((id) => this.#accounts.groups.nameOf(id)));

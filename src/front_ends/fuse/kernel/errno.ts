@@ -10,7 +10,7 @@ import { isDiskFull } from "../../../base/world/full_disk.ts";
 
 export type ErrnoName = keyof typeof constants.errno;
 
-/** A request that is answered with an error number. It has no stack: each new file costs two. */
+/** A request that is answered with an error number. It has no stack: programs cause many. */
 export class FuseError extends Error {
   override readonly name = "FuseError";
   readonly code: ErrnoName;

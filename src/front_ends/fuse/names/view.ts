@@ -7,6 +7,7 @@
  */
 
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { ignoring, RockpoolError } from "../../../base/common/errors.ts";
 import type { Path } from "../../../base/common/path.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
@@ -83,6 +84,9 @@ function needsNewNode(node: Node, { status, askedAt }: Known): boolean {
   const isClosed = (node.type === "file" || node.type === "symlink") && node.openCount === 0;
   return status.linkCount === 1 && isCurrent && isClosed;
 }
+
+/** Each new file begins with a missing name, and an error would be thrown anew at every `await`. */
+const nullIfMissing = ignoring("NOT_FOUND");
 
 export class View {
   readonly cluster: Cluster;
@@ -169,7 +173,7 @@ export class View {
     return asked.askedAt < this.#acquiredAt ? 0 : this.remainingMs(node, asked);
   }
 
-  /** For `sharedId`, see `DirectoryCache.lookUp`. */
+  /** Null for a missing path. For `sharedId`, see `DirectoryCache.lookUp`. */
   #fetch(
     identity: Identity,
     files: FileSystem,
@@ -178,10 +182,10 @@ export class View {
     { sharedId, isChanging }: { sharedId?: bigint | undefined; isChanging?: boolean },
   ) {
     const { accessBits = 0 } = given;
-    const ask = async (watch?: Watch): Promise<Known> => {
+    const ask = async (watch?: Watch): Promise<Known | null> => {
       const asked = this.asking(identity);
-      const status = await files.getStatus(path, { watch, ...given });
-      return { status, watch, accessBits, ...asked };
+      const status = await files.getStatus(path, { watch, ...given }).catch(nullIfMissing);
+      return status && { status, watch, accessBits, ...asked };
     };
     // A writer would only wait for the recall of its own watch.
     if (this.#validMs === 0 || isChanging || (accessBits & WRITE) !== 0) return ask();
@@ -191,7 +195,7 @@ export class View {
   }
 
   /** Only a lease proves a name missing, so a file is found as soon as another host has made it. */
-  async lacks({ identity, isRetry }: Actor, parent: Node, name: string): Promise<boolean> {
+  lacks({ identity, isRetry }: Actor, parent: Node, name: string): Promise<boolean> | false {
     childPath(parent.path, name); // a name that is too long is another error
     return !isRetry && this.#leases.lacks(identity, parent.path, parent.nodeId, name);
   }
@@ -207,7 +211,8 @@ export class View {
     this.#leases.noteCreated(identity, path);
   }
 
-  lookup(actor: Actor, parent: Node, name: string): Promise<Known> {
+  /** Null for a missing name. */
+  lookup(actor: Actor, parent: Node, name: string): Promise<Known | null> {
     // When a directory's name expires, all programs below it look it up at once.
     const node = parent.children.get(name);
     const sharedId = node?.type === "directory" && !actor.isRetry ? node.nodeId : undefined;
@@ -286,7 +291,9 @@ export class View {
       const isChanging = this.#known.get(node)?.isOfChange === true;
       const fetch = (files: FileSystem) =>
         this.#fetch(identity, files, node.path, options, { isChanging });
-      return this.learn(node, await this.address.byName(actor, [node], fetch)).status;
+      const known = await this.address.byName(actor, [node], fetch);
+      if (known === null) throw new RockpoolError("NOT_FOUND", `${node.path} does not exist`);
+      return this.learn(node, known).status;
     } catch (error) {
       // It was removed after this call's lookup, or is reached through /proc/PID/fd.
       const last = node.open?.status ?? this.#known.get(node)?.status;

@@ -16,12 +16,15 @@ const OWN = "rockpool.";
 const MUST_BE_NEW = 1;
 const MUST_EXIST = 2;
 
-/** @throws FuseError EOPNOTSUPP for attributes of the system and of security modules */
+/** False for attributes of the system and of security modules. */
+export function isSupportedXattr(name: string): boolean {
+  return name.startsWith(NAMESPACE) && name !== NAMESPACE && !name.startsWith(NAMESPACE + OWN);
+}
+
+/** @throws FuseError EOPNOTSUPP */
 function nameInCluster(name: string): string {
-  const own = name.slice(NAMESPACE.length);
-  if (!name.startsWith(NAMESPACE) || own === "" || own.startsWith(OWN))
-    throw new FuseError("EOPNOTSUPP");
-  return own;
+  if (!isSupportedXattr(name)) throw new FuseError("EOPNOTSUPP");
+  return name.slice(NAMESPACE.length);
 }
 
 /** The masters would not recognize a change that the previous process may have made. */
@@ -52,10 +55,7 @@ export class Xattrs {
     return Buffer.from(names.map((name) => `${NAMESPACE}${name}\0`).join(""));
   }
 
-  /**
-   * @throws FuseError ENODATA; EOPNOTSUPP for attributes of the system, after which programs such
-   * as ls no longer ask each file for them
-   */
+  /** @throws FuseError ENODATA */
   async get(actor: Actor, node: Node, name: string): Promise<Uint8Array> {
     const own = nameInCluster(name);
     const value = (await this.#all(actor, node)).get(own);
