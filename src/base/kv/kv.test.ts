@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import fc from "fast-check";
 import { isRockpoolError } from "../common/errors.ts";
+import { poll } from "../world/waiting.ts";
 import type { KeyValueReader, KeyValueStore, RangeOptions } from "./kv.ts";
 import { openLmdb } from "./lmdb_kv.ts";
 import { MemoryKeyValueStore } from "./memory_kv.ts";
@@ -13,9 +14,13 @@ const folder = mkdtempSync(join(tmpdir(), "rockpool-kv-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 let opened = 0;
 
+/** Commits only when it has to. */
+const openDelayed = (at: string) => openLmdb(at, { commitDelayMs: 3_600_000 }).store;
+
 const implementations: Readonly<Record<string, () => KeyValueStore>> = {
   memory: () => new MemoryKeyValueStore(),
   lmdb: () => openLmdb(join(folder, `store-${opened++}`)).store,
+  "lmdb with delayed commits": () => openDelayed(join(folder, `store-${opened++}`)),
 };
 const bytes = (...values: number[]) => Uint8Array.from(values);
 const rows = (reader: KeyValueReader, options: Partial<RangeOptions> = {}) =>
@@ -91,7 +96,7 @@ for (const [name, create] of Object.entries(implementations)) {
   });
 }
 
-test("both stores agree with each other on random transactions and ranges", async () => {
+test("all stores agree with each other on random transactions and ranges", async () => {
   const key = fc.uint8Array({ minLength: 1, maxLength: 3 });
   const change = fc.record({
     key,
@@ -125,12 +130,58 @@ test("both stores agree with each other on random transactions and ranges", asyn
           }
           return [inside, rows(store, options), rows(store)];
         });
-        assert.deepEqual(seen[1], seen[0]);
+        for (const other of seen.slice(1)) assert.deepEqual(other, seen[0]);
       }
     }),
     { numRuns: 60 },
   );
   for (const store of stores) await store.close();
+});
+
+/** The rows that the next process would find if this one crashed now. */
+async function rowsAfterCrash(at: string): Promise<string[]> {
+  const copy = join(folder, `store-${opened++}`);
+  cpSync(at, copy, { recursive: true });
+  rmSync(join(copy, "store.lock"));
+  const { store } = openLmdb(copy);
+  const found = rows(store);
+  await store.close();
+  return found;
+}
+
+test("delayed commits: a crash loses only the latest transactions, and closing loses none", async () => {
+  const at = join(folder, "delayed");
+  const store = openDelayed(at);
+  const put = (key: number, value = bytes(key)) => store.transact((t) => t.put(bytes(key), value));
+  put(1);
+  assert.deepEqual(await rowsAfterCrash(at), []);
+  put(2, new Uint8Array(200_000)); // more than may wait
+  put(3);
+  assert.equal((await rowsAfterCrash(at)).length, 2);
+  assert.equal(rows(store).length, 3);
+  await store.close();
+  const again = openLmdb(at).store;
+  assert.equal(rows(again).length, 3);
+  await again.close();
+});
+
+test("delayed commits: the last transaction is committed without another one", async () => {
+  const at = join(folder, "timed");
+  const { store } = openLmdb(at, { commitDelayMs: 1 });
+  store.transact((t) => t.put(bytes(1), bytes(10)));
+  await poll(async () => (await rowsAfterCrash(at)).length === 1, { everyMs: 1 });
+  assert.deepEqual(await rowsAfterCrash(at), ["01=0a"]);
+  await store.close();
+});
+
+test("delayed commits: a snapshot has all earlier transactions, and no later one", async () => {
+  const store = openDelayed(join(folder, "snapshot"));
+  store.transact((t) => t.put(bytes(1), bytes(10)));
+  const snapshot = store.snapshot();
+  store.transact((t) => t.put(bytes(1), bytes(11)));
+  assert.deepEqual([rows(snapshot), snapshot.get(bytes(1))], [["01=0a"], bytes(10)]);
+  assert.deepEqual(rows(store), ["01=0b"]);
+  await store.close();
 });
 
 test("openLmdb() keeps committed rows, and discards them after a reboot without a clean shutdown", async () => {

@@ -54,8 +54,8 @@ export interface KeyValueTransaction extends KeyValueReader {
 export interface KeyValueStore extends KeyValueReader {
   /**
    * Runs `body` in one write transaction. Its reads see its own writes. When `body` throws, all its
-   * changes are undone and the error is rethrown. After it returns, the changes survive a crash of
-   * the process; only the journal survives a crash of the machine.
+   * changes are undone and the error is rethrown. After it returns, all reads see the changes. A
+   * crash may lose the latest transactions, each as a whole: only the journal is durable.
    */
   transact<T>(body: (transaction: KeyValueTransaction) => T): T;
   /** Must not be called in a transaction. A snapshot ends when the store is closed or replaced. */

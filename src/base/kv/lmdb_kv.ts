@@ -28,7 +28,7 @@ import {
 } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { open, type RootDatabase, type Transaction } from "lmdb";
+import { open, type Transaction } from "lmdb";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { crc32c } from "../kernels/fallback.ts";
@@ -57,8 +57,7 @@ import {
   writeTrial,
 } from "./lmdb_mark.ts";
 import { RowCodec } from "./lmdb_row.ts";
-
-type Database = RootDatabase<Uint8Array, Uint8Array>;
+import { type Database, LmdbWrites } from "./lmdb_writes.ts";
 
 const STORE = "store.mdb";
 /**
@@ -97,7 +96,11 @@ function closed(): RockpoolError {
   return new RockpoolError("UNAVAILABLE", "The metadata store is closed", "Try again later");
 }
 
-type Opened = { readonly database: Database; readonly codec: RowCodec };
+type Opened = {
+  readonly database: Database;
+  readonly codec: RowCodec;
+  readonly writes: LmdbWrites;
+};
 
 function openFile(path: string, isReadOnly: boolean): Opened {
   const codec = new RowCodec();
@@ -111,7 +114,7 @@ function openFile(path: string, isReadOnly: boolean): Opened {
     maxReaders: 256,
     readOnly: isReadOnly,
   });
-  return { database, codec };
+  return { database, codec, writes: new LmdbWrites(database, codec) };
 }
 
 /** The number of rows in the latest commit. */
@@ -186,6 +189,7 @@ type Folder = {
   readonly bootId: string;
   readonly mounting: string;
   readonly schemaVersion: number;
+  readonly commitDelayMs: number;
   readonly disk: ImageDisk;
   readonly unlock: () => void;
   readonly onDamage: (reason: string) => void;
@@ -197,6 +201,10 @@ class LmdbKeyValueStore implements KeyValueStore {
   #reader: LmdbReader;
   readonly #transaction: KeyValueTransaction;
   readonly #snapshots = new Set<KeyValueSnapshot>();
+  /** Runs while transactions are not committed. */
+  #commitTimer: NodeJS.Timeout | null = null;
+  /** Whether the last delayed commit has failed, so that the next transaction must report that. */
+  #isOverdue = false;
   #isInside = false;
   #isOpen = true;
   #isProven = false;
@@ -207,16 +215,11 @@ class LmdbKeyValueStore implements KeyValueStore {
     this.#opened = opened;
     this.#folder = folder;
     this.#reader = new LmdbReader(opened, (what) => this.#damaged(what));
-    // In transactionSync all calls are synchronous, and the promises that they return are already
-    // settled.
     this.#transaction = {
       get: (key) => this.#reader.get(key),
       range: (options) => this.#reader.range(options),
-      put: (key, value) => {
-        this.#opened.codec.prepare(key, value);
-        void this.#opened.database.put(key, value);
-      },
-      remove: (key) => void this.#opened.database.remove(key),
+      put: (key, value) => this.#opened.writes.write(key, value),
+      remove: (key) => this.#opened.writes.write(key, null),
     };
   }
 
@@ -235,24 +238,55 @@ class LmdbKeyValueStore implements KeyValueStore {
     invariant(!this.#isInside, "transactions do not nest");
     this.#isInside = true;
     try {
-      return this.#opened.database.transactionSync(() => body(this.#transaction));
+      const result = this.#opened.writes.transact(() => body(this.#transaction), this.#mustCommit);
+      this.#isOverdue = false;
+      return result;
     } catch (error) {
-      const damage = damageOf(error);
-      if (damage !== null) throw this.#damaged(damage);
-      throw isNoSpace(error) ? noSpace(this.#folder.path, error) : error;
+      throw this.#judged(error);
     } finally {
       this.#isInside = false;
-      // Otherwise a read transaction that began earlier in this turn would still show the old
-      // state.
-      this.#opened.database.resetReadTxn();
+      this.#commitLater();
     }
+  }
+
+  /** The binding would let snapshots read from an open write transaction. */
+  readonly #mustCommit = (): boolean =>
+    this.#folder.commitDelayMs === 0 ||
+    this.#snapshots.size > 0 ||
+    this.#isOverdue ||
+    this.#opened.writes.isFull;
+
+  #commitLater(): void {
+    const { commitDelayMs } = this.#folder;
+    if (commitDelayMs === 0) return;
+    this.#commitTimer ??= setTimeout(() => {
+      this.#isOverdue = this.#commit() !== null;
+    }, commitDelayMs).unref();
+  }
+
+  /** @returns the error if it fails; the transactions are then still pending */
+  #commit(): unknown {
+    if (this.#commitTimer !== null) clearTimeout(this.#commitTimer);
+    this.#commitTimer = null;
+    try {
+      this.#opened.writes.commit();
+      return null;
+    } catch (error) {
+      return this.#judged(error);
+    }
+  }
+
+  #judged(error: unknown): unknown {
+    const damage = damageOf(error);
+    if (damage !== null) return this.#damaged(damage);
+    return isNoSpace(error) ? noSpace(this.#folder.path, error) : error;
   }
 
   snapshot(): KeyValueSnapshot {
     if (!this.#isOpen) throw closed();
     invariant(!this.#isInside, "a snapshot is taken outside of transactions");
-    // Each write transaction releases the read transaction before it, so this one shows the latest
-    // commit.
+    const failure = this.#commit();
+    if (failure !== null) throw failure;
     const transaction = this.#opened.database.useReadTransaction();
     const reader = new LmdbReader(this.#opened, (what) => this.#damaged(what), transaction);
     const rowCount = rowCountOf(this.#opened);
@@ -330,7 +364,8 @@ class LmdbKeyValueStore implements KeyValueStore {
   async #closeDatabase(): Promise<void> {
     for (const snapshot of this.#snapshots) snapshot.close();
     this.#isOpen = false;
-    const { database } = this.#opened;
+    const { database, writes } = this.#opened;
+    if (this.#commit() !== null) writes.abort(); // as after a crash
     await database.flushed;
     await database.close();
   }
@@ -452,6 +487,11 @@ async function inspectImage(
 export type LmdbOptions = {
   /** Version of the caller's rows; a store with rows of another version is not used. */
   readonly schemaVersion?: number;
+  /**
+   * For how long transactions may stay in memory, to be committed together. A crash of the process
+   * then loses the latest ones, each as a whole. Default: 0.
+   */
+  readonly commitDelayMs?: number;
   /** Called with the pid of a process that ended without closing the store. */
   readonly onLockTakenOver?: (pid: number) => void;
   /**
@@ -497,12 +537,13 @@ export function openLmdb(folder: string, options: LmdbOptions = {}): OpenedLmdb 
 }
 
 function openLocked(path: string, options: LmdbOptions, unlock: () => void): OpenedLmdb {
-  const { schemaVersion = 0, bootIdPath } = options;
+  const { schemaVersion = 0, commitDelayMs = 0, bootIdPath } = options;
   const folder: Folder = {
     path,
     bootId: bootId(bootIdPath),
     mounting: mountingOf(path),
     schemaVersion,
+    commitDelayMs,
     disk: options.disk ?? nodeImageDisk,
     unlock,
     onDamage: options.onDamage ?? (() => {}),

@@ -61,6 +61,8 @@ import { startMasterWeb } from "./web.ts";
 const CHECK_WORKERS_MS_MAX = 1000;
 /** After running this long without a crash, the metadata file counts as undamaged. */
 const METADATA_PROVEN_MS = 30_000;
+/** After a crash, the entries of this time are applied again from the log. */
+const METASTORE_COMMIT_DELAY_MS = 50;
 /** Starts and stops the leader's background work with leadership. */
 function followLeadership(
   { journal, persists, copies, loadJobs, rules, clock }: MasterParts,
@@ -162,6 +164,7 @@ class MasterDaemon implements Daemon {
       });
     const { store, discardReason, proven } = openLmdb(metastore, {
       schemaVersion: STORE_SCHEMA_VERSION,
+      commitDelayMs: METASTORE_COMMIT_DELAY_MS,
       onLockTakenOver: (pid) =>
         telemetry.logger.log("info", "main", "metastoreLockTakenOver", { pid }),
       onDamage: (reason) =>
