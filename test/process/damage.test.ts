@@ -120,8 +120,11 @@ describe("damage on one of three masters", () => {
   });
 });
 
-/** Gives up what cannot be read of a master's journal, after having been told how far it can be. */
-async function giveUp(cluster: LocalCluster, number: number): Promise<void> {
+/**
+ * Gives up what cannot be read of a master's journal, after having been told how far it can be.
+ * @returns its last entry
+ */
+async function giveUp(cluster: LocalCluster, number: number): Promise<number> {
   const wrong = await cluster.masterCli(number, "journal", "repair", "--accept-loss-after", "1");
   assert.equal(wrong.exit, 255);
   const last = /can be read through entry (\d+), not 1 /.exec(wrong.stderr)?.[1] ?? "";
@@ -132,6 +135,7 @@ async function giveUp(cluster: LocalCluster, number: number): Promise<void> {
   assert.equal((await cluster.masterCli(number, "journal", "verify", "--deep")).exit, 0);
   const again = await cluster.masterCli(number, ...words);
   assert.match(again.stderr, /^Nothing is wrong with the journal/);
+  return Number(last);
 }
 
 describe("damage that nobody can repair", () => {
@@ -142,7 +146,7 @@ describe("damage that nobody can repair", () => {
     await three?.stop();
   });
 
-  test("three masters that lost the same entries elect nobody, say why, and go on when the entries are given up", async () => {
+  test("three masters that lost entries elect nobody, say why, and go on when the entries are given up", async () => {
     three = await LocalCluster.start({ masters: 3, workers: 1 });
     const writer = await DirectoryWriter.start(three, "/lost");
     await three.until("there is a log", () => writer.acknowledged.length > ENTRIES);
@@ -168,7 +172,12 @@ describe("damage that nobody can repair", () => {
     assert.match(report, /acknowledged entries through \d+ and can read \d+/);
     for (const number of numbers) await kill(three, number);
     await Promise.all(starts);
-    for (const number of numbers) await giveUp(three, number);
+    // The logs have different batches, so the damage may begin at different entries.
+    const ends: { number: number; last: number }[] = [];
+    for (const number of numbers) ends.push({ number, last: await giveUp(three, number) });
+    const longest = ends.sort((one, other) => other.last - one.last).slice(0, 2);
+    await Promise.all(longest.map(({ number }) => three.startProcess("master", number)));
+    await three.leader();
     await run(three, "local", "start", "--dir", three.dir);
     await run(three, "fs", "mkdir", "/after");
     assert.match(await run(three, "fs", "ls", "/"), /\/lost\n/);
