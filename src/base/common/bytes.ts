@@ -27,8 +27,14 @@ const wordBytes = new Uint8Array(word.buffer);
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 /** Groups of 7 bits that a number holds exactly. */
 const SAFE_GROUPS = 7;
+/** The bits of the four groups that fit 32 bits. */
+const LOW_BITS = 28;
 /** Texts up to this length are read without the decoder, whose calls take long. */
 const SHORT_TEXT_BYTES = 64;
+/** A text that is made in one call is flat. One made of parts is copied before its first use. */
+const unitsByLength = Array.from({ length: SHORT_TEXT_BYTES }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -108,12 +114,12 @@ export class ByteWriter {
       this.varint(Number(value));
       return;
     }
-    let rest = BigInt.asUintN(64, value);
-    while (rest >= 0x80n) {
-      this.u8(Number(rest & 0x7fn) | 0x80);
-      rest >>= 7n;
-    }
-    this.u8(Number(rest));
+    // The others, such as random ids, have more than four groups. The remaining bits fit a number.
+    word.setBigUint64(0, value, true);
+    const low = word.getUint32(0, true);
+    const high = word.getUint32(4, true);
+    for (let shift = 0; shift < LOW_BITS; shift += 7) this.u8(((low >>> shift) & 0x7f) | 0x80);
+    this.varint(high * 2 ** (32 - LOW_BITS) + (low >>> LOW_BITS));
   }
 
   bool(value: boolean): void {
@@ -270,11 +276,14 @@ export class ByteReader {
       if (byte < 0x80) return BigInt(low);
       scale *= 128;
     }
-    let value = BigInt(low);
-    for (let shift = 7n * BigInt(SAFE_GROUPS); shift < 70n; shift += 7n) {
+    let high = Math.floor(low / 2 ** 32);
+    for (let shift = 7 * SAFE_GROUPS; shift < 70; shift += 7) {
       const byte = this.u8();
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return BigInt.asUintN(64, value);
+      high |= (byte & 0x7f) << (shift - 32);
+      if (byte >= 0x80) continue;
+      word.setUint32(0, low, true); // both keep the low 32 bits
+      word.setUint32(4, high, true);
+      return word.getBigUint64(0, true);
     }
     throw new DecodeError("A 64-bit varint has more than 10 bytes");
   }
@@ -314,23 +323,13 @@ export class ByteReader {
   /** Null when there are other characters. */
   #asciiAt(start: number, end: number): string | null {
     const bytes = this.#bytes;
-    let text = "";
-    let at = start;
-    for (; at + 4 <= end; at += 4) {
-      // All in range.
-      const a = bytes[at] as number;
-      const b = bytes[at + 1] as number;
-      const c = bytes[at + 2] as number;
-      const d = bytes[at + 3] as number;
-      if ((a | b | c | d) >= 0x80) return null;
-      text += String.fromCharCode(a, b, c, d);
-    }
-    for (; at < end; at++) {
+    const units = unitsByLength[end - start] as number[]; // the text is short
+    for (let at = start; at < end; at++) {
       const unit = bytes[at] as number; // in range
       if (unit >= 0x80) return null;
-      text += String.fromCharCode(unit);
+      units[at - start] = unit;
     }
-    return text;
+    return String.fromCharCode(...units);
   }
 
   /** Like text(), but returns `expected` itself when that is the text, which is faster. */

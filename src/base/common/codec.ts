@@ -86,6 +86,8 @@ type StructOf<F extends Record<string, Codec<unknown>>> = {
   readonly [K in keyof F]: ValueOf<F[K]>;
 };
 
+const fieldsOfStructs = new WeakMap<Codec<unknown>, Fields>();
+
 /** An object with these fields, in this order. */
 export function struct<F extends Record<string, Codec<unknown>>>(fields: F): Codec<StructOf<F>>;
 export function struct(fields: Fields): Codec<unknown> {
@@ -94,6 +96,7 @@ export function struct(fields: Fields): Codec<unknown> {
     read: (r) => compiled().read(r),
   };
   const compiled = () => Object.assign(codec, compileStruct(fields));
+  fieldsOfStructs.set(codec, fields);
   return codec;
 }
 
@@ -114,6 +117,16 @@ type UnionOf<V extends Record<string, readonly [number, Codec<unknown>]>> = {
   [K in keyof V]: { readonly kind: K } & ValueOf<V[K][1]>;
 }[keyof V];
 
+/** Reads the objects of a codec with a `kind`, which is not stored. A struct saves a copy. */
+function withKind(kind: string, codec: Codec<unknown>): Codec<unknown> {
+  const fields = fieldsOfStructs.get(codec);
+  if (fields !== undefined) return struct({ kind: { write() {}, read: () => kind }, ...fields });
+  return {
+    write: (w, v) => codec.write(w, v),
+    read: (r) => ({ kind, ...(codec.read(r) as object) }),
+  };
+}
+
 /**
  * A discriminated union on `kind`. Each kind has a tag of one byte, which is never changed or
  * reused.
@@ -122,7 +135,7 @@ export function union<const V extends Record<string, readonly [number, Codec<unk
   variants: V,
 ): Codec<UnionOf<V>> {
   const byTag = new Map(
-    Object.entries(variants).map(([kind, [tag, codec]]) => [tag, { kind, codec }]),
+    Object.entries(variants).map(([kind, [tag, codec]]) => [tag, withKind(kind, codec)]),
   );
   return {
     write(w, value) {
@@ -134,8 +147,7 @@ export function union<const V extends Record<string, readonly [number, Codec<unk
       const tag = r.u8();
       const variant = byTag.get(tag);
       if (variant === undefined) throw new DecodeError(`Unknown kind ${tag}`);
-      const fields = variant.codec.read(r) as object;
-      return { kind: variant.kind, ...fields } as unknown as UnionOf<V>;
+      return variant.read(r) as UnionOf<V>;
     },
   };
 }

@@ -150,7 +150,8 @@ export class TreeMoves {
 
   /** Makes all claims in one turn, so that each waits only for earlier ones. */
   async #claim<R>(claims: readonly Claim[], work: () => Promise<R>): Promise<R> {
-    const blocker = () => this.whenFree(claims.flatMap(({ places }) => places()));
+    const blocker = () =>
+      this.#movingCount === 0 ? null : this.whenFree(claims.flatMap(({ places }) => places()));
     for (let held = blocker(); held !== null; held = blocker()) await held;
     const trees = claims.flatMap(({ tree }) => (tree === null ? [] : [tree]));
     const isInTrees = (place: Path) => trees.some((tree) => isWithin(tree, place));

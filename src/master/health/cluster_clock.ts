@@ -39,12 +39,19 @@ export class ClusterClock implements ClusterTime {
 
   nowMs(): number {
     const wallMs = this.#host.wallMs();
-    if (this.#readings.size === 0) return wallMs;
+    if (this.#allAgreeWith(wallMs)) return wallMs;
     const agreedMs = (sinceMs?: number) => {
       const [lowMs, highMs] = this.#medians(wallMs, sinceMs);
       return Math.min(Math.max(wallMs, lowMs), highMs);
     };
     return unlessSkewed(wallMs, Math.max(agreedMs(), agreedMs(this.#steppedMs)));
+  }
+
+  #allAgreeWith(wallMs: number): boolean {
+    const ownOriginMs = wallMs - this.#host.monotonicMs();
+    for (const { originMs } of this.#readings.values())
+      if (Math.abs(originMs - ownOriginMs) >= SKEW_MAX_MS) return false;
+    return true;
   }
 
   settling(): Promise<void> | null {

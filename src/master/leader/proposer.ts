@@ -169,7 +169,8 @@ export class Proposer {
   }
 
   /** @throws RockpoolError UNKNOWN when an earlier try of the call may have been carried out */
-  requireRemembered({ ageMs = 0 }: Call): void {
+  requireRemembered({ ageMs }: Call): void {
+    if (ageMs === undefined) return;
     const nowMs = steadyMsOf(this.#state.view.state(), clusterMs(this.#clock));
     if (!mayBeForgotten(this.#state.store, ageMs, nowMs)) return;
     throw new RockpoolError(

@@ -34,7 +34,7 @@ export class Reclaimer {
   /** Called when something may have been removed. */
   wake(): void {
     if (this.#isRunning || !this.#leadership.isHeld) return;
-    if (this.#parts.state.view.reclaimable(1).length === 0) return;
+    if (!this.#parts.state.view.hasReclaimable()) return;
     this.#isRunning = true;
     this.#run().then(
       () => {

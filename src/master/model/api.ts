@@ -83,7 +83,7 @@ export type Call = {
    * Once it has fired, the change is not journaled. Its checks may take minutes, and by then the
    * path may have newer files.
    */
-  readonly givenUp?: AbortSignal | undefined;
+  readonly givenUp?: Pick<AbortSignal, "aborted"> | undefined;
   /** The command needs one that is not applied yet, so only the state machine checks it. */
   readonly isPipelined?: boolean;
   /**

@@ -204,7 +204,7 @@ export class NamespaceView {
   }
 
   walk(path: Path): Walk {
-    const names = namesOf(path);
+    const names = this.#cache?.namesOf(path) ?? namesOf(path);
     const root = this.inode(ROOT_INODE_ID);
     invariant(root !== null, "a namespace in use has a root");
     const inodes: Inode[] = [root];
@@ -319,6 +319,10 @@ export class NamespaceView {
       for (const { id, row } of this.intents(0, Infinity)) reservations.set(id, row);
       return reservations;
     });
+  }
+
+  hasReclaimable(): boolean {
+    return this.#derived(TABLE.reclaim, () => this.reclaimable(1).length > 0);
   }
 
   reclaimable(limit: number): InodeId[] {

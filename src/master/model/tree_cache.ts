@@ -9,6 +9,7 @@
 
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import type { InodeId } from "../../base/common/ids.ts";
+import { namesOf, type Path } from "../../base/common/path.ts";
 import type { KeyValueTransaction } from "../../base/kv/kv.ts";
 import { idsRow } from "./cluster_rows.ts";
 import { stateRow } from "./inode.ts";
@@ -20,6 +21,8 @@ import { idOfKey, nameOfDentryKey, TABLE } from "./row_keys.ts";
 const NAMES_MAX = 200_000;
 /** Applies to each table that is read through {@link TreeCache.rowsOf}. */
 const ROWS_MAX = 4096;
+/** More than the calls that are under way. */
+const PATHS_MAX = 256;
 
 /** Rows that nearly every commit writes, and the next one reads. */
 const COUNTERS = new Map<number, { decode(bytes: Uint8Array): unknown }>([
@@ -33,12 +36,22 @@ export class TreeCache {
   /** Ids by directory and name; null for names that do not exist. */
   readonly #children = new Map<InodeId, Map<string, InodeId | null>>();
   #nameCount = 0;
+  readonly #names = new BoundedMap<Path, readonly string[]>(PATHS_MAX);
   readonly #rows = new Map<number | undefined, BoundedMap<bigint, unknown>>();
 
   /** The decoded rows of a table whose keys are ids; null for a row that does not exist. */
   rowsOf<T>(table: number): BoundedMap<bigint, T | null> {
     if (!this.#rows.has(table)) this.#rows.set(table, new BoundedMap(ROWS_MAX));
     return this.#rows.get(table) as BoundedMap<bigint, T | null>; // a table has one type of row
+  }
+
+  /** A path is walked many times. Its names are split off and hashed only once. */
+  namesOf(path: Path): readonly string[] {
+    const known = this.#names.get(path);
+    if (known !== undefined) return known;
+    const names = namesOf(path);
+    this.#names.set(path, names);
+    return names;
   }
 
   /** Undefined: not known. */

@@ -28,5 +28,5 @@ async function requireRecent(context: CallContext): Promise<void> {
 /** The same call, for a change that is made only while its client waits. */
 export async function whileAwaited(call: Call, context: CallContext): Promise<Call> {
   await requireRecent(context);
-  return { ...call, givenUp: context.signal };
+  return { ...call, givenUp: context.cancellation ?? context.signal };
 }

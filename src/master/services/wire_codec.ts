@@ -218,6 +218,7 @@ export function blocksToWire({
 }
 
 export function fileInfoToWire(info: FileInfo): FileInfoInit {
+  const blocks = blocksToWire(info);
   return {
     fileId: info.id,
     nodeId: info.nodeId,
@@ -245,7 +246,10 @@ export function fileInfoToWire(info: FileInfo): FileInfoInit {
     mountPoint: info.isMountPoint,
     ttlAction: ttlActionToWire(info.ttlAction),
     mountId: info.mountId,
-    ...blocksToWire(info),
+    blockIds: blocks.blockIds,
+    fileBlockInfos: blocks.fileBlockInfos,
+    inAlluxioPercentage: blocks.inAlluxioPercentage,
+    inMemoryPercentage: blocks.inMemoryPercentage,
     ufsFingerprint: info.ufsFingerprint,
     acl: aclToWire(info, info.mode, info.acl),
     defaultAcl: defaultAclToWire(info, info.defaultAcl),

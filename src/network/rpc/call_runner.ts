@@ -87,10 +87,10 @@ const TRIPS_MAX = 3;
 
 class ServerContext implements CallContext {
   readonly caller: Caller | null;
+  readonly cancellation = { aborted: false };
   readonly #call: TransportCall;
   readonly #logins: Authenticator | null;
   #controller: AbortController | null = null;
-  #isCancelled = false;
   #isOver = false;
 
   /** @param logins null for a method that needs no login */
@@ -116,7 +116,7 @@ class ServerContext implements CallContext {
   get signal(): AbortSignal {
     if (this.#controller === null) {
       this.#controller = new AbortController();
-      if (this.#isCancelled) this.#controller.abort(cancelledBy(this.peer));
+      if (this.isCancelled) this.#controller.abort(cancelledBy(this.peer));
     }
     return this.#controller.signal;
   }
@@ -124,7 +124,7 @@ class ServerContext implements CallContext {
   async requireAwaited(promptMs = PROMPT_TRIP_MS): Promise<void> {
     for (let trips = 0; trips < TRIPS_MAX; trips++) {
       const begunMs = performance.now();
-      if (!(await this.#call.isAwaited()) || this.#isCancelled) throw cancelledBy(this.peer);
+      if (!(await this.#call.isAwaited()) || this.isCancelled) throw cancelledBy(this.peer);
       this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
       if (performance.now() - begunMs <= promptMs) return;
     }
@@ -139,13 +139,13 @@ class ServerContext implements CallContext {
   }
 
   get isCancelled(): boolean {
-    return this.#isCancelled;
+    return this.cancellation.aborted;
   }
 
   /** @returns false when the call had already ended */
   cancel(): boolean {
-    if (this.#isOver || this.#isCancelled) return false;
-    this.#isCancelled = true;
+    if (this.#isOver || this.isCancelled) return false;
+    this.cancellation.aborted = true;
     this.#controller?.abort(cancelledBy(this.peer));
     return true;
   }

@@ -91,6 +91,8 @@ export type CallContext = {
   readonly isMember: boolean;
   /** Fires when the client cancels or disconnects, but never after the handler has finished. */
   readonly signal: AbortSignal;
+  /** The state of `signal`, which takes a tenth of a small call to make. */
+  readonly cancellation?: Pick<AbortSignal, "aborted">;
   /**
    * Makes sure, by a round trip, that the client still waits for this call. A stalled connection
    * may deliver a call long after its client has repeated it on another one.

@@ -37,11 +37,14 @@ export class Observation {
   readonly outdated = new Set<string>();
   /** The names whose entry is on its way through the journal. `done` never rejects. */
   committing: { readonly names: readonly string[]; readonly done: Promise<unknown> } | null = null;
+  /** The location of the name of a lookup. */
+  readonly #lookedUp: string | null;
 
   constructor(ufsPath: string, scope: Scope, begunMs: number) {
     this.ufsPath = trimUfsUri(ufsPath);
     this.scope = scope;
     this.begunMs = begunMs;
+    this.#lookedUp = typeof scope === "string" ? null : `${this.ufsPath}/${scope.name}`;
   }
 
   holdsFor(name: string): boolean {
@@ -57,6 +60,8 @@ export class Observation {
   }
 
   noteChange(ufsPath: string): void {
+    // A lookup is indifferent to the many changes beside its name.
+    if (this.#lookedUp !== null && !isUfsWithin(ufsPath, this.#lookedUp)) return;
     if (isUfsWithin(ufsPath, this.ufsPath)) this.isVoid = true;
     if (this.isVoid || !isUfsWithin(this.ufsPath, ufsPath)) return;
     const name = this.#relative(ufsPath);
@@ -67,7 +72,9 @@ export class Observation {
 
   noteNewer({ ufsPath }: Observation, names: readonly string[]): void {
     if (this.scope === "tree") this.outdated.add(ufsPath);
-    else if (ufsPath === this.ufsPath) for (const name of names) this.superseded.add(name);
+    else if (ufsPath === this.ufsPath)
+      for (const name of names)
+        if (this.scope === "children" || this.scope.name === name) this.superseded.add(name);
   }
 
   #relative(ufsPath: string): string {
