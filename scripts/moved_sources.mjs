@@ -18,6 +18,10 @@ const MOVES = [
   [/\bsrc\/network\/rpc\/(grpc_server|open_server)\b/g, "test/rpc/$1"],
   [/\bdirectConnector(\(.*\))(?= \?\?)/g, "directConnector$1?.bulk"],
   [/\bdirectConnector\b/g, "directConnectors"],
+  ["src/ufs/lean_connections.ts", "src/ufs/http_pool.ts"],
+  ["src/ufs/lean_connection.ts", "src/ufs/http_connection.ts"],
+  [/\bLeanConnections\b/g, "HttpPool"],
+  [/\bLeanConnection\b/g, "BulkConnection"],
 ];
 
 export const followMoves = (source) =>

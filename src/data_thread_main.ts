@@ -16,7 +16,7 @@ import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
 import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
 import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
-import { LEAN_CONNECTION } from "./ufs/thread_connection.ts";
+import { BULK_CONNECTION } from "./ufs/thread_connection.ts";
 
 loadLibc().catch(() => null); // the main thread reports that
 serveMainThread(
@@ -27,7 +27,7 @@ serveMainThread(
     SERVER_CONNECTIONS,
     HTTP_CONNECTIONS,
     STORE_CONNECTION,
-    LEAN_CONNECTION,
+    BULK_CONNECTION,
     DEVICE_READS,
   ],
 );

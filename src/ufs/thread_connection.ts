@@ -1,5 +1,5 @@
 /**
- * A lean connection that lies on a data thread. A call costs the main thread one message each way.
+ * A direct connection that lies on a data thread. A call costs the main thread one message each way.
  * The thread also computes the checksums of a body, and signs small requests.
  * Bytes of the buffer pool pass by reference, and others as copies.
  * @module
@@ -11,46 +11,46 @@ import type { Endpoint } from "../data_plane/link.ts";
 import { Payload, releaseAll } from "../data_plane/payload.ts";
 import type { ThreadSlot } from "../data_plane/thread_pool.ts";
 import type { Service } from "../data_plane/thread_protocol.ts";
-import type { WholeAnswer } from "./lean_answers.ts";
+import type { WholeAnswer } from "./http_answers.ts";
 import {
   type Bodies,
+  type BulkAnswer,
+  type BulkCall,
+  type BulkConnection,
   type Failure,
-  type LeanAnswer,
-  type LeanCall,
-  type LeanConnection,
   type SmallCall,
   type SmallOutcome,
   SocketConnection,
-} from "./lean_connection.ts";
+} from "./http_connection.ts";
 import { dialStore, type StoreAddress } from "./store_sockets.ts";
 
 type Commands = {
   /** @param into a length for memory that the thread cannot reach */
-  run(call: LeanCall, pieces: readonly Payload[], into: Payload | number): void;
+  run(call: BulkCall, pieces: readonly Payload[], into: Payload | number): void;
   ask(call: SmallCall, body: Uint8Array | null): void;
   close(): void;
 };
 type Events = {
   /** @param body for such memory */
-  answered(answer: LeanAnswer, body: Uint8Array | null, isOpen: boolean): void;
+  answered(answer: BulkAnswer, body: Uint8Array | null, isOpen: boolean): void;
   /** @param body apart, since only then its bytes alone are cloned */
   replied(head: Omit<WholeAnswer, "body">, body: Buffer, isOpen: boolean): void;
   failed(failure: Failure | null, isOpen: boolean): void;
   closed(): void;
 };
 
-export class ThreadConnection implements LeanConnection {
+export class ThreadConnection implements BulkConnection {
   isOpen = true;
   /** Null while its thread starts. */
   #thread: Endpoint<Commands, Events> | null = null;
   readonly #opened: Promise<void>;
-  #running: { readonly into: Uint8Array; resolve(answer: LeanAnswer): void } | null = null;
+  #running: { readonly into: Uint8Array; resolve(answer: BulkAnswer): void } | null = null;
   #asking: ((outcome: SmallOutcome) => void) | null = null;
 
   constructor(slot: ThreadSlot, address: StoreAddress) {
     this.#opened = slot.thread.then((thread) => {
       if (!this.isOpen) return;
-      this.#thread = thread.open(LEAN_CONNECTION, withBackoff(address)).listen({
+      this.#thread = thread.open(BULK_CONNECTION, withBackoff(address)).listen({
         answered: (answer, body, isOpen) => this.#finish(answer, body, isOpen),
         replied: ({ status, headers }, body, isOpen) =>
           this.#reply({ status, headers, body }, isOpen),
@@ -64,7 +64,7 @@ export class ThreadConnection implements LeanConnection {
     });
   }
 
-  async run(call: LeanCall, { pieces, into }: Bodies): Promise<LeanAnswer> {
+  async run(call: BulkCall, { pieces, into }: Bodies): Promise<BulkAnswer> {
     if (this.#thread === null) await this.#opened;
     if (this.#thread === null || !this.isOpen) return { head: null, count: 0 };
     const { pool } = dataPlane();
@@ -98,7 +98,7 @@ export class ThreadConnection implements LeanConnection {
     this.#asking = null;
   }
 
-  #finish(answer: LeanAnswer, body: Uint8Array | null, isOpen: boolean): void {
+  #finish(answer: BulkAnswer, body: Uint8Array | null, isOpen: boolean): void {
     this.isOpen &&= isOpen;
     if (this.#running === null) return;
     if (body !== null) copyBytes(body, Payload.of(this.#running.into).bytes);
@@ -107,8 +107,8 @@ export class ThreadConnection implements LeanConnection {
   }
 }
 
-export const LEAN_CONNECTION: Service<StoreAddress, Commands, Events> = {
-  name: "leanConnection",
+export const BULK_CONNECTION: Service<StoreAddress, Commands, Events> = {
+  name: "bulkConnection",
   start(main, address) {
     let running = Promise.resolve();
     const onClose = () =>

@@ -23,8 +23,8 @@ import { WorkerControl } from "../../src/network/proto/gen/rockpool_internal.ts"
 import { type Credentials, openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { type ReadMessageInit, readBlockCall } from "../../src/network/rpc/read_messages.ts";
 import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
-import type { LeanConnection, SmallOutcome } from "../../src/ufs/lean_connection.ts";
-import { LeanConnections } from "../../src/ufs/lean_connections.ts";
+import type { BulkConnection, SmallOutcome } from "../../src/ufs/http_connection.ts";
+import { HttpPool } from "../../src/ufs/http_pool.ts";
 import { directConnectors, s3Agents } from "../../src/ufs/s3/s3_agents.ts";
 import { ThreadConnection } from "../../src/ufs/thread_connection.ts";
 import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
@@ -207,8 +207,8 @@ describe("a worker with data threads", () => {
     const { port } = server.address() as AddressInfo;
     const connect =
       directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port)?.bulk ?? assert.fail();
-    const made: LeanConnection[] = [];
-    const pool = new LeanConnections(() => made[made.push(connect()) - 1] as LeanConnection, 1, 0);
+    const made: BulkConnection[] = [];
+    const pool = new HttpPool(() => made[made.push(connect()) - 1] as BulkConnection, 1, 0);
     const request = { target: "/", headers: { host: "h" }, signal: undefined };
     const { freeBytes } = dataPlane().pool;
     const shared = dataPlane().pool.allocate(part.length);
@@ -242,7 +242,7 @@ describe("a worker with data threads", () => {
     const { port } = server.address() as AddressInfo;
     const connect = directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port)?.small;
     assert.ok(connect?.() instanceof ThreadConnection);
-    const pool = new LeanConnections(connect, 1, 0);
+    const pool = new HttpPool(connect, 1, 0);
     const login = { region: "r", accessKeyId: "id", secretAccessKey: "s", clockOffsetMs: 0 };
     const body = content.subarray(0, 100_000);
     const ask = (path: string, more = {}) =>

@@ -11,8 +11,8 @@ import { dataPlane } from "../../data_plane/current_plane.ts";
 import { slotForRequests } from "../../data_plane/request_thread.ts";
 import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
+import { type BulkConnection, SocketConnection } from "../http_connection.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
-import { type LeanConnection, SocketConnection } from "../lean_connection.ts";
 import { connectOnThread, type StoreAddress, trusting } from "../store_sockets.ts";
 import { ThreadConnection } from "../thread_connection.ts";
 
@@ -27,7 +27,7 @@ export function directConnectors(agent: HttpAgent, host: string, port: number | 
     const options = { ...place, noDelay: true, onread };
     return agent.createConnection(options);
   };
-  const on = (slot: ThreadSlot | undefined): LeanConnection =>
+  const on = (slot: ThreadSlot | undefined): BulkConnection =>
     slot ? new ThreadConnection(slot, agent.addressOf(place)) : new SocketConnection(connect);
   return {
     bulk: () => on(dataPlane().threadPool?.forConnection()),

@@ -39,6 +39,7 @@ import {
   notesForCopy,
   PART_BYTES_MIN,
 } from "./s3_copy_notes.ts";
+import type { Changing, PutInput } from "./s3_direct_changes.ts";
 import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import {
@@ -49,7 +50,6 @@ import {
 } from "./s3_header_fields.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
-import type { Changing, PutInput } from "./s3_lean_changes.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { StoreFeature } from "./s3_mode.ts";
@@ -149,7 +149,7 @@ export class S3Bucket {
   /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
   async head(key: string): Promise<S3Object | null> {
     const head = this.#call(`look at ${this.#at(key)}`, async (loaded) => {
-      const found = (await loaded.lean?.head(key)) ?? (await lookAt(loaded, this.#key(key))).found;
+      const found = (await loaded.reads?.head(key)) ?? (await lookAt(loaded, this.#key(key))).found;
       if (found === "missing") return null;
       const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
       if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
@@ -203,11 +203,11 @@ export class S3Bucket {
     });
   }
 
-  /** See `LeanReads.getInto`. The caller fetches the rest by `get`. */
+  /** See `DirectReads.getInto`. The caller fetches the rest by `get`. */
   getInto(key: string, range: PlacedRange, pin: Pin): Promise<number> {
     return this.#call(
       `read ${this.#at(key)}`,
-      async ({ lean }) => lean?.getInto(key, range, pin) ?? 0,
+      async ({ reads }) => reads?.getInto(key, range, pin) ?? 0,
     );
   }
 
@@ -567,11 +567,11 @@ export class S3Bucket {
     for (;;) {
       const page: Listed = await this.#call(
         `list ${this.#at(prefix)}`,
-        async ({ sdk, client, lean }) => {
+        async ({ sdk, client, reads }) => {
           if (marker !== null)
             return client.send(new sdk.ListObjectsCommand({ ...asked, Marker: marker }));
           const input = { ...asked, StartAfter: after || undefined, ContinuationToken: token };
-          return (await lean?.list(input)) ?? client.send(new sdk.ListObjectsV2Command(input));
+          return (await reads?.list(input)) ?? client.send(new sdk.ListObjectsV2Command(input));
         },
       );
       const { objects, prefixes } = pageOf(page);
@@ -606,7 +606,7 @@ export class S3Bucket {
     };
     return this.#call(
       `list ${this.#at(prefix)}`,
-      async ({ lean }) => (await lean?.pageDigest(input)) ?? null,
+      async ({ reads }) => (await reads?.pageDigest(input)) ?? null,
     );
   }
 

@@ -9,8 +9,8 @@
  */
 import { Readable, type Writable } from "node:stream";
 import { messageOf } from "../../base/common/errors.ts";
-import { BODY_HASH } from "./s3_lean_signer.ts";
 import { FALLBACK_MS, type OnModeChange, StoreMode } from "./s3_mode.ts";
+import { BODY_HASH } from "./s3_signer.ts";
 import { UploadBody } from "./upload_body.ts";
 
 export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";

@@ -12,10 +12,10 @@ import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
+import { DirectChanges } from "./s3_direct_changes.ts";
+import { DirectParts } from "./s3_direct_parts.ts";
+import { DirectReads } from "./s3_direct_reads.ts";
 import { errorOfAnswer, isProxyPage } from "./s3_errors.ts";
-import { LeanChanges } from "./s3_lean_changes.ts";
-import { LeanParts } from "./s3_lean_parts.ts";
-import { LeanReads } from "./s3_lean_reads.ts";
 import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
 import { widenListings } from "./s3_short_listings.ts";
@@ -31,9 +31,9 @@ export type Loaded = {
   readonly client: Client;
   readonly once: Client;
   /** Null where the store has a signer of its own. */
-  readonly lean: LeanReads | null;
-  readonly parts: LeanParts;
-  readonly changes: LeanChanges;
+  readonly reads: DirectReads | null;
+  readonly parts: DirectParts;
+  readonly changes: DirectChanges;
   readonly clock: StoreClock;
 };
 
@@ -104,10 +104,10 @@ export async function load(options: S3Options): Promise<Loaded> {
     client,
     once,
     clock,
-    lean: dialect?.sign ? null : new LeanReads(client, templates, clock, ...listeners),
-    parts: new LeanParts(client, templates, ...listeners),
+    reads: dialect?.sign ? null : new DirectReads(client, templates, clock, ...listeners),
+    parts: new DirectParts(client, templates, ...listeners),
     // A dialect has other conditions, so its requests teach nothing.
-    changes: new LeanChanges(dialect === null ? [client, once] : [], templates, ...listeners),
+    changes: new DirectChanges(dialect === null ? [client, once] : [], templates, ...listeners),
   };
 }
 

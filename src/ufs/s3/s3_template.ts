@@ -7,9 +7,9 @@
 import type { Agent, RequestOptions } from "node:http";
 import type { S3Client } from "@aws-sdk/client-s3";
 import { uriEncode } from "../../base/common/uri_encode.ts";
-import { LeanConnections } from "../lean_connections.ts";
+import { HttpPool } from "../http_pool.ts";
 import { directConnectors } from "./s3_agents.ts";
-import type { LeanRequest, Login, SmallRequest } from "./s3_lean_signer.ts";
+import type { Login, SmallRequest, UnsignedRequest } from "./s3_signer.ts";
 
 type Headers = Readonly<Record<string, string>>;
 type Sent = Parameters<Awaited<ReturnType<S3Client["config"]["signer"]>>["sign"]>[0];
@@ -17,12 +17,12 @@ type Clock = Pick<S3Client["config"], "systemClockOffset">;
 type NodeHandler = {
   httpHandlerConfigs(): { httpAgent?: Agent; httpsAgent?: Agent; socketTimeout?: number };
 };
-export type ObjectRequest = Pick<LeanRequest, "method" | "query"> & {
+export type ObjectRequest = Pick<UnsignedRequest, "method" | "query"> & {
   readonly key: string;
   readonly headers?: Headers;
 };
 /** Apart, so that no kind waits for the connections of another. */
-type Pools = Readonly<Record<"ranges" | "parts" | "small", LeanConnections>>;
+type Pools = Readonly<Record<"ranges" | "parts" | "small", HttpPool>>;
 export type Template = {
   readonly connection: RequestOptions;
   /** Null behind a proxy. */
@@ -117,8 +117,7 @@ export class Templates {
 function poolsFor(agent: Agent, host: string, port?: number, timeoutMs = 0): Pools | null {
   const connect = directConnectors(agent, host, port);
   if (connect === null) return null;
-  const poolOf = (one: typeof connect.bulk) =>
-    new LeanConnections(one, agent.maxSockets, timeoutMs);
+  const poolOf = (one: typeof connect.bulk) => new HttpPool(one, agent.maxSockets, timeoutMs);
   return {
     ranges: poolOf(connect.bulk),
     parts: poolOf(connect.bulk),

@@ -9,7 +9,7 @@ import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Gatherer } from "../../data_plane/gatherer.ts";
 import { Payload, releaseAll } from "../../data_plane/payload.ts";
 import type { Task } from "../../data_plane/thread_protocol.ts";
-import { base64OfCrc } from "./s3_lean_signer.ts";
+import { base64OfCrc } from "./s3_signer.ts";
 
 /** Shorter pieces are copied together, since each costs a write. */
 const KEPT_BYTES_MIN = 4 * PAGE_BYTES;

@@ -141,7 +141,7 @@ for (const trouble of ["refused", "slow"])
       return null;
     };
     assert.equal((await list(master, "/t", { isRecursive: true })).length, 10);
-    assert.equal(flatCount, trouble === "refused" ? 2 : 1); // the SDK repeats a lean request
+    assert.equal(flatCount, trouble === "refused" ? 2 : 1); // the SDK repeats a direct request
   });
 
 /** A walk that has leased /t/d13 ahead, which no other request has touched. */

@@ -15,14 +15,14 @@ import type {
   S3Client,
 } from "@aws-sdk/client-s3";
 import { uriEncode } from "../../base/common/uri_encode.ts";
-import type { ResponseHead, WholeAnswer } from "../lean_answers.ts";
+import type { ResponseHead, WholeAnswer } from "../http_answers.ts";
 import type { StoreClock } from "../store_clock.ts";
-import { type SmallRequest, signed } from "./s3_lean_signer.ts";
 import { bare, type Listed } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 import type { Pin, PlacedRange } from "./s3_pinned_read.ts";
 import { endsListingsEarly, serverOf } from "./s3_short_listings.ts";
+import { type SmallRequest, signed } from "./s3_signer.ts";
 import { type ObjectRequest, onAccepted, type Template, type Templates } from "./s3_template.ts";
 
 const READ_COMMAND = /^(GetObject|HeadObject|ListObjectsV2)Command$/;
@@ -30,7 +30,7 @@ const METADATA = "x-amz-meta-";
 const THROTTLED = [429, 503];
 
 /** Each read resolves to null when the SDK must send the request. */
-export class LeanReads {
+export class DirectReads {
   readonly #templates: Templates;
   readonly #clock: StoreClock;
   readonly #onRequest: () => void;

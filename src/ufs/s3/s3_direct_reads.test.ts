@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { S3Bucket } from "./s3_client.ts";
 import { FakeS3 } from "./s3_fixture.ts";
-import { type LeanRequest, sign } from "./s3_lean_signer.ts";
 import { pageOf } from "./s3_listing.ts";
 import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import { load } from "./s3_loading.ts";
+import { sign, type UnsignedRequest } from "./s3_signer.ts";
 
 const listing = (key: string) =>
   `<?xml version="1.0"?>\n<ListBucketResult xmlns="x"><Prefix/><IsTruncated>false</IsTruncated><Contents><Key>${key}</Key><LastModified>1970-01-01T00:00:01.000Z</LastModified><ETag>&#34;e&#34;</ETag><Size>3</Size></Contents><CommonPrefixes><Prefix>d/</Prefix></CommonPrefixes></ListBucketResult>`;
@@ -47,7 +47,7 @@ test("signatures equal the SDK's, also after the keys or the day have changed", 
       endpoint: "http://127.0.0.1",
       credentials,
     });
-    const request: LeanRequest = {
+    const request: UnsignedRequest = {
       method: "GET",
       path: "/b/a%20b",
       query: "p=%2F",

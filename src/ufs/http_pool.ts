@@ -1,20 +1,20 @@
 /**
- * A pool of lean connections to one origin (lean_connection.ts).
+ * A pool of direct connections to one origin (http_connection.ts).
  * @module
  */
 import { Semaphore } from "../base/world/concurrency.ts";
 import { onAbort } from "../base/world/waiting.ts";
 import {
   type Bodies,
-  type LeanAnswer,
-  type LeanConnection,
+  type BulkAnswer,
+  type BulkConnection,
   requestHead,
   type SmallOutcome,
-} from "./lean_connection.ts";
-import type { SmallRequest } from "./s3/s3_lean_signer.ts";
+} from "./http_connection.ts";
+import type { SmallRequest } from "./s3/s3_signer.ts";
 import type { Confirm } from "./under_file_system.ts";
 
-const NO_ANSWER: LeanAnswer = { head: null, count: 0 };
+const NO_ANSWER: BulkAnswer = { head: null, count: 0 };
 const NO_BYTES = Buffer.alloc(0);
 /** As long as a proof of leadership (leadership_proof.ts). */
 const CONFIRMED_MS = 100;
@@ -35,25 +35,25 @@ export type Asking = {
   readonly confirm?: Confirm | undefined;
 };
 
-export class LeanConnections {
-  readonly #connect: () => LeanConnection;
+export class HttpPool {
+  readonly #connect: () => BulkConnection;
   readonly #slots: Semaphore;
   readonly #timeoutMs: number;
-  readonly #idle: LeanConnection[] = [];
+  readonly #idle: BulkConnection[] = [];
 
   /** @param timeoutMs longest silence during a request; 0 for no limit */
-  constructor(connect: () => LeanConnection, countMax: number, timeoutMs: number) {
+  constructor(connect: () => BulkConnection, countMax: number, timeoutMs: number) {
     this.#connect = connect;
     this.#slots = new Semaphore(countMax);
     this.#timeoutMs = timeoutMs;
   }
 
   /** @param into as long as the range. It is not written after the GET has resolved */
-  get(request: Outgoing, into: Uint8Array): Promise<LeanAnswer> {
+  get(request: Outgoing, into: Uint8Array): Promise<BulkAnswer> {
     return this.#slots.run(() => this.#send("GET", 206, request, { pieces: [], into }));
   }
 
-  put(request: Outgoing, pieces: readonly Uint8Array[]): Promise<LeanAnswer> {
+  put(request: Outgoing, pieces: readonly Uint8Array[]): Promise<BulkAnswer> {
     return this.#slots.run(() => this.#send("PUT", 200, request, { pieces, into: NO_BYTES }));
   }
 
@@ -76,7 +76,7 @@ export class LeanConnections {
     return this.#use(request.signal, (connection) => connection.run(call, bodies));
   }
 
-  async #use<T>(signal: AbortSignal | undefined, call: (connection: LeanConnection) => Promise<T>) {
+  async #use<T>(signal: AbortSignal | undefined, call: (connection: BulkConnection) => Promise<T>) {
     const connection = this.#take();
     using _ = signal && onAbort(signal, () => connection.close());
     const answer = await call(connection);
@@ -84,7 +84,7 @@ export class LeanConnections {
     return answer;
   }
 
-  #take(): LeanConnection {
+  #take(): BulkConnection {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
     return connection ?? this.#connect();

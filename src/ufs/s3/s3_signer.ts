@@ -16,14 +16,14 @@ export type Login = {
   readonly clockOffsetMs: number;
 };
 /** Path and query are in canonical form, and the names of headers in lower case. */
-export type LeanRequest = {
+export type UnsignedRequest = {
   readonly method: "GET" | "HEAD" | "PUT" | "DELETE";
   readonly path: string;
   readonly query: string;
   readonly headers: Record<string, string>;
 };
 /** All that a thread needs to sign a request. */
-export type SmallRequest = LeanRequest & {
+export type SmallRequest = UnsignedRequest & {
   /** Null for a public bucket. */
   readonly login: Login | null;
 };
@@ -56,7 +56,11 @@ export function base64OfCrc(crc: number): string {
 }
 
 /** Adds the signature to the request's headers, which have the hash of a body already. */
-export function sign({ method, path, query, headers }: LeanRequest, login: Login, nowMs: number) {
+export function sign(
+  { method, path, query, headers }: UnsignedRequest,
+  login: Login,
+  nowMs: number,
+) {
   const { region, accessKeyId, secretAccessKey, sessionToken } = login;
   const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, "");
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;

@@ -1,5 +1,5 @@
 /**
- * Reads the answer to one HTTP/1.1 request from the bytes of its connection (lean_connection.ts).
+ * Reads the answer to one HTTP/1.1 request from the bytes of its connection (http_connection.ts).
  * @module
  */
 import { invariant } from "../base/common/invariant.ts";

@@ -19,7 +19,7 @@ async function taught(t: TestContext, options: Partial<S3Options> = {}) {
   const seen: string[] = [];
   const watch = (refuses = (_isBySdk: boolean) => false) => {
     s3.gate = ({ headers }) => {
-      seen.push(isBySdk(headers) ? "sdk" : "lean");
+      seen.push(isBySdk(headers) ? "sdk" : "direct");
       return refuses(isBySdk(headers)) ? { status: 400, code: "InvalidRequest" } : null;
     };
   };
@@ -70,10 +70,10 @@ test("a failed change is sent once, and fails as the SDK's does", async (t) => {
       return { status, http, code: http > 0 && code };
     };
     assert.deepEqual(await errorOf(bucket), await errorOf(new S3Bucket(s3.options)));
-    assert.deepEqual(seen.splice(0), ["lean", "sdk"]);
+    assert.deepEqual(seen.splice(0), ["direct", "sdk"]);
   }
   assert.equal(await bucket.removeOnce("taken", "other"), false);
-  assert.deepEqual([seen, s3.texts], [["lean"], { taken: "theirs" }]);
+  assert.deepEqual([seen, s3.texts], [["direct"], { taken: "theirs" }]);
   s3.stop();
   const remove = () => bucket.removeOnce("taken", "other").catch(isUnsent);
   await remove(); // may meet the closed connection
@@ -106,14 +106,14 @@ test("a PUT has the time that the SDK has learned from the store", async (t) => 
   assert.equal(years.at(-1), `false ${year}`);
 });
 
-test("the SDK takes over from a store that refuses lean changes, after a new confirmation", async (t) => {
+test("the SDK takes over from a store that refuses direct changes, after a new confirmation", async (t) => {
   const modes: string[] = [];
   const { bucket, seen, watch } = await taught(t, { onModeChange: ({ mode }) => modes.push(mode) });
   watch((bySdk) => !bySdk);
   const confirm = () => void seen.push("?");
   for (const key of ["a", "b", "c"])
     await bucket.putNew(key, BYTES, "maker", "nothing", undefined, { confirm });
-  assert.equal(seen.join(" "), "? lean ? sdk ? lean ? sdk ? sdk");
+  assert.equal(seen.join(" "), "? direct ? sdk ? direct ? sdk ? sdk");
   assert.deepEqual(modes, ["directChanges"]);
 });
 

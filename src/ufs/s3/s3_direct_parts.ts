@@ -2,17 +2,17 @@
  * Sends the parts of uploads past the SDK and Node's HTTP client, which would take a quarter of the
  * main thread's time for them.
  *
- * As in s3_lean_reads.ts, a part that the SDK has sent is the template for the next ones. After any
+ * As in s3_direct_reads.ts, a part that the SDK has sent is the template for the next ones. After any
  * failure the SDK sends the part again, which replaces what the store may have got.
  * @module
  */
 import type { S3Client, UploadPartCommandOutput } from "@aws-sdk/client-s3";
 import { ENCRYPTION } from "../../base/common/object_headers.ts";
 import { uriEncode } from "../../base/common/uri_encode.ts";
-import type { ResponseHead } from "../lean_answers.ts";
+import type { ResponseHead } from "../http_answers.ts";
 import { type BodyIntegrity, UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
-import { BODY_CRC, BODY_HASH, signed } from "./s3_lean_signer.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
+import { BODY_CRC, BODY_HASH, signed } from "./s3_signer.ts";
 import { onAccepted, type Template, type Templates } from "./s3_template.ts";
 import type { UploadBody } from "./upload_body.ts";
 
@@ -21,7 +21,7 @@ const REFUSALS = [0, 400, 403, 405, 411, 501];
 /** A timeout or a damaged body gets 400, too. So it takes this many refusals in a row. */
 const REFUSALS_MAX = 2;
 
-export type LeanPart = {
+export type DirectPart = {
   readonly key: string;
   readonly uploadId: string;
   readonly number: number;
@@ -32,7 +32,7 @@ type Answer = Pick<UploadPartCommandOutput, "ETag"> & {
   readonly ServerSideEncryption?: string | undefined;
 };
 
-export class LeanParts {
+export class DirectParts {
   readonly #templates: Templates;
   readonly #onRequest: () => void;
   #template: Template | null = null;
@@ -57,7 +57,7 @@ export class LeanParts {
     });
   }
 
-  async send(part: LeanPart, integrity: BodyIntegrity, bySdk: () => Promise<Answer>) {
+  async send(part: DirectPart, integrity: BodyIntegrity, bySdk: () => Promise<Answer>) {
     const template = this.#template;
     if (template === null || !this.#direct.isUsed) return bySdk();
     const isUnsigned = this.#isSecure && integrity.mayBeUnsigned;
@@ -81,7 +81,7 @@ export class LeanParts {
     return answer;
   }
 
-  async #put(template: Template, part: LeanPart, isUnsigned: boolean) {
+  async #put(template: Template, part: DirectPart, isUnsigned: boolean) {
     const { key, uploadId, number, body, signal } = part;
     if (template.direct === null) return null;
     const filled = await this.#templates.filled(template, {

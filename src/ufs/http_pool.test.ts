@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { SocketConnection } from "./lean_connection.ts";
-import { LeanConnections } from "./lean_connections.ts";
+import { SocketConnection } from "./http_connection.ts";
+import { HttpPool } from "./http_pool.ts";
 
 const BODY = randomBytes(1_000_000);
 const headOf = (status = 206, more = "") =>
@@ -22,7 +22,7 @@ async function serve(t: TestContext, answer: (socket: Socket) => unknown, timeou
     server.close();
   });
   const { port } = server.address() as AddressInfo;
-  const pool = new LeanConnections(
+  const pool = new HttpPool(
     () => new SocketConnection((onread) => connect({ port, host: "127.0.0.1", onread })),
     2,
     timeoutMs,

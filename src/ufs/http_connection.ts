@@ -18,8 +18,8 @@ import {
   type ResponseHead,
   type WholeAnswer,
   WholeReader,
-} from "./lean_answers.ts";
-import { type SmallRequest, signed } from "./s3/s3_lean_signer.ts";
+} from "./http_answers.ts";
+import { type SmallRequest, signed } from "./s3/s3_signer.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
 const IDLE_MS = 4000;
@@ -27,7 +27,7 @@ const UNSAFE = /[^\t -~]/;
 /** Takes heads, and so most small bodies. Its bytes are consumed before any other read. */
 const SCRATCH = Buffer.allocUnsafeSlow(128 * 1024);
 
-export type LeanCall = {
+export type BulkCall = {
   readonly head: string;
   readonly expected: Expected;
   /** The longest silence; 0 for no limit. */
@@ -40,7 +40,7 @@ export type Bodies = {
   readonly into: Uint8Array;
 };
 /** After a failure it has no head, or fewer bytes than expected. */
-export type LeanAnswer = {
+export type BulkAnswer = {
   readonly head: ResponseHead | null;
   readonly count: number;
   /** Those of the pages of a whole body that a data thread has received. */
@@ -48,7 +48,7 @@ export type LeanAnswer = {
 };
 
 export type SmallCall = SmallRequest &
-  Pick<LeanCall, "timeoutMs"> & {
+  Pick<BulkCall, "timeoutMs"> & {
     /** By the wall clock. A call that has waited longer, as for its thread, is not sent. */
     readonly sendByMs: number;
   };
@@ -63,9 +63,9 @@ const UNREADABLE: Failure = { code: "EPROTO", message: "the answer is no valid H
 const CANCELLED: Failure = { code: "ABORT_ERR", message: "the request was cancelled" };
 
 /** One call at a time. */
-export interface LeanConnection {
+export interface BulkConnection {
   readonly isOpen: boolean;
-  run(call: LeanCall, bodies: Bodies): Promise<LeanAnswer>;
+  run(call: BulkCall, bodies: Bodies): Promise<BulkAnswer>;
   /** @param body borrowed until the call has resolved */
   ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome>;
   /** Also ends the running call. */
@@ -91,7 +91,7 @@ export function requestHead(
   return lines.some((line) => UNSAFE.test(line)) ? null : lines.join("\r\n") + HEAD_END;
 }
 
-export class SocketConnection implements LeanConnection {
+export class SocketConnection implements BulkConnection {
   readonly #socket: Socket;
   #exchange: Exchange | null = null;
 
@@ -108,7 +108,7 @@ export class SocketConnection implements LeanConnection {
     return !this.#socket.destroyed;
   }
 
-  async run({ head, expected, timeoutMs }: LeanCall, bodies: Bodies): Promise<LeanAnswer> {
+  async run({ head, expected, timeoutMs }: BulkCall, bodies: Bodies): Promise<BulkAnswer> {
     const reader = new PlacedReader(expected, bodies.into);
     await this.#send(Buffer.from(head, "latin1"), bodies.pieces, reader, timeoutMs);
     return { head: reader.head, count: reader.count };

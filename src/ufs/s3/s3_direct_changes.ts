@@ -7,9 +7,9 @@
  * @module
  */
 import type { PutObjectCommandInput, S3Client } from "@aws-sdk/client-s3";
-import type { WholeAnswer } from "../lean_answers.ts";
-import type { Failure } from "../lean_connection.ts";
-import type { Asking } from "../lean_connections.ts";
+import type { WholeAnswer } from "../http_answers.ts";
+import type { Failure } from "../http_connection.ts";
+import type { Asking } from "../http_pool.ts";
 import { errorOfAnswer, errorOfStatus, isPassingError, isProxyPage } from "./s3_errors.ts";
 import { bare } from "./s3_listing.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
@@ -42,7 +42,7 @@ export type Changing = Asking & {
 };
 export type PutInput = Omit<PutObjectCommandInput, "Body"> & { readonly Key: string };
 
-export class LeanChanges {
+export class DirectChanges {
   readonly #templates: Templates;
   readonly #onRequest: () => void;
   /** Each change would be sent twice to a store that takes only those of the SDK. */

@@ -10,7 +10,7 @@ const PIECES = [randomBytes(300_000), randomBytes(400_000)];
 const PART = Buffer.concat(PIECES);
 
 /** Uploads four parts. @returns who has sent each request for a part */
-async function upload(t: TestContext, statusOf: (leanCount: number) => number | null) {
+async function upload(t: TestContext, statusOf: (directCount: number) => number | null) {
   const s3 = new FakeS3();
   await s3.start();
   t.after(() => s3.stop());
@@ -19,9 +19,9 @@ async function upload(t: TestContext, statusOf: (leanCount: number) => number | 
   s3.gate = ({ headers }, url) => {
     if (!url.searchParams.has("partNumber")) return null;
     checksums.add(headers["x-amz-checksum-crc32c"]).add(headers["x-amz-content-sha256"]);
-    senders.push("amz-sdk-request" in headers ? "sdk" : "lean");
-    const leanCount = senders.filter((sender) => sender === "lean").length;
-    const status = senders.at(-1) === "lean" ? statusOf(leanCount) : null;
+    senders.push("amz-sdk-request" in headers ? "sdk" : "direct");
+    const directCount = senders.filter((sender) => sender === "direct").length;
+    const status = senders.at(-1) === "direct" ? statusOf(directCount) : null;
     return status === null ? null : { status, code: "No" };
   };
   const bucket = new S3Bucket({
@@ -45,13 +45,19 @@ async function upload(t: TestContext, statusOf: (leanCount: number) => number | 
 }
 
 test("only the first part goes through the SDK", async (t) =>
-  assert.equal(await upload(t, () => null), "sdk lean lean lean"));
+  assert.equal(await upload(t, () => null), "sdk direct direct direct"));
 
 test("the SDK repeats a part that has failed", async (t) =>
-  assert.equal(await upload(t, (count) => (count === 1 ? 503 : null)), "sdk lean sdk lean lean"));
+  assert.equal(
+    await upload(t, (count) => (count === 1 ? 503 : null)),
+    "sdk direct sdk direct direct",
+  ));
 
 test("one passing 400 changes nothing", async (t) =>
-  assert.equal(await upload(t, (count) => (count === 1 ? 400 : null)), "sdk lean sdk lean lean"));
+  assert.equal(
+    await upload(t, (count) => (count === 1 ? 400 : null)),
+    "sdk direct sdk direct direct",
+  ));
 
 test("a store that takes only the SDK's parts gets no others after two refusals", async (t) =>
-  assert.equal(await upload(t, () => 403), "sdk lean sdk lean sdk (directParts: avoided) sdk"));
+  assert.equal(await upload(t, () => 403), "sdk direct sdk direct sdk (directParts: avoided) sdk"));
