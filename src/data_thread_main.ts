@@ -14,13 +14,15 @@ import { WRITE_ANSWER } from "./front_ends/fuse/kernel/device.ts";
 import { DEVICE_READS } from "./front_ends/fuse/kernel/device_reads.ts";
 import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
 import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
+import { BUCKET_OPERATION } from "./ufs/s3/s3_operations.ts";
+import { DEFINE_ROUTE } from "./ufs/s3/s3_route.ts";
 import { SHA_256 } from "./ufs/s3/upload_body.ts";
 import { STORE_CONNECTION } from "./ufs/store_sockets.ts";
 import { BULK_CONNECTION } from "./ufs/thread_connection.ts";
 
 loadLibc().catch(() => null); // the main thread reports that
 serveMainThread(
-  [PING, PAGE_CRCS, JOIN, READ_PAGES, READ_CACHED_PAGES, WRITE_ANSWER, SHA_256],
+  [PING, PAGE_CRCS, JOIN, READ_PAGES, READ_CACHED_PAGES, WRITE_ANSWER, SHA_256, DEFINE_ROUTE],
   [
     DIALS,
     CLIENT_CONNECTION,
@@ -28,6 +30,7 @@ serveMainThread(
     HTTP_CONNECTIONS,
     STORE_CONNECTION,
     BULK_CONNECTION,
+    BUCKET_OPERATION,
     DEVICE_READS,
   ],
 );

@@ -7,8 +7,7 @@
  */
 import { dataPlane } from "./current_plane.ts";
 import { buildOf, DataPlane } from "./data_plane.ts";
-import type { ThreadOptions } from "./data_thread.ts";
-import type { ThreadSlot } from "./thread_pool.ts";
+import type { DataThread, ThreadOptions } from "./data_thread.ts";
 
 /** Its messages carry their bytes, so it needs no buffers to speak of. */
 const PLANE = { flavour: "js", budgetBytes: 1024 * 1024, threadCount: 1 } as const;
@@ -40,8 +39,7 @@ export function startRequestThread(): Promise<void> {
   return started;
 }
 
-/** Undefined: the main thread sends them. */
-export function slotForRequests(): ThreadSlot | undefined {
-  const thread = (own ?? dataPlane()).nextThread();
-  return thread === null ? undefined : { thread: Promise.resolve(thread) };
+/** Null: the main thread sends them. */
+export function threadForRequests(): DataThread | null {
+  return (own ?? dataPlane()).nextThread();
 }

@@ -4,22 +4,22 @@
  * - `run`, for ranged GETs and parts. The kernel writes the body of an answer straight into the
  *   caller's memory, where Node's client would allocate and copy each 64 KiB twice. After any other
  *   head than the expected one the connection is closed.
- * - `ask`, for requests that are too small to be worth Node's client. They are signed here.
+ * - `ask`, for small requests. It takes any answer.
  * @module
  */
 import type { OnReadOpts, Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { codeOf, messageOf } from "../base/common/errors.ts";
 import { nodeCan, onreadOf } from "../base/world/node_internals.ts";
+import { deferred } from "../base/world/waiting.ts";
 import {
   type AnswerReader,
   type Expected,
-  HEAD_END,
   PlacedReader,
   type ResponseHead,
   type WholeAnswer,
   WholeReader,
 } from "./http_answers.ts";
-import { type SmallRequest, signed } from "./s3/s3_signer.ts";
 
 /** Below the five seconds after which common servers close an idle connection. */
 const IDLE_MS = 4000;
@@ -47,11 +47,6 @@ export type BulkAnswer = {
   readonly crcs?: Uint32Array;
 };
 
-export type SmallCall = SmallRequest &
-  Pick<BulkCall, "timeoutMs"> & {
-    /** By the wall clock. A call that has waited longer, as for its thread, is not sent. */
-    readonly sendByMs: number;
-  };
 /** In the form of the errors of Node's client. */
 export type Failure = { readonly code: string; readonly message: string };
 /** Null: nothing was sent. */
@@ -66,8 +61,6 @@ const CANCELLED: Failure = { code: "ABORT_ERR", message: "the request was cancel
 export interface BulkConnection {
   readonly isOpen: boolean;
   run(call: BulkCall, bodies: Bodies): Promise<BulkAnswer>;
-  /** @param body borrowed until the call has resolved */
-  ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome>;
   /** Also ends the running call. */
   close(): void;
 }
@@ -81,19 +74,31 @@ type Exchange = {
 };
 
 /** Null if a header has other characters than those of ASCII. */
+export function headerLines(headers: Readonly<Record<string, string>>): string | null {
+  let lines = "";
+  for (const name in headers) {
+    const line = `${name}: ${headers[name]}`;
+    if (UNSAFE.test(line)) return null;
+    lines += `${line}\r\n`;
+  }
+  return lines;
+}
+
+/** See `headerLines`. */
 export function requestHead(
   method: string,
   target: string,
   headers: Readonly<Record<string, string>>,
 ): string | null {
-  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
-  lines.unshift(`${method} ${target} HTTP/1.1`);
-  return lines.some((line) => UNSAFE.test(line)) ? null : lines.join("\r\n") + HEAD_END;
+  const lines = UNSAFE.test(target) ? null : headerLines(headers);
+  return lines === null ? null : `${method} ${target} HTTP/1.1\r\n${lines}\r\n`;
 }
 
 export class SocketConnection implements BulkConnection {
   readonly #socket: Socket;
+  readonly #handshake = deferred<Failure | null>();
   #exchange: Exchange | null = null;
+  #isEstablished = false;
 
   constructor(connect: (onread: OnReadOpts) => Socket) {
     const next = () => (nodeCan("sharedReads") && this.#exchange?.reader.room()) || SCRATCH;
@@ -102,6 +107,17 @@ export class SocketConnection implements BulkConnection {
       .on("timeout", () => this.#close(SILENT))
       .on("end", () => this.#close(this.#exchange?.reader.endsWithClose ? null : HUNG_UP))
       .on("close", () => this.#close(HUNG_UP));
+    this.#socket.once(this.#socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
+      this.#isEstablished = true;
+      this.#handshake.resolve(null);
+      if (this.#exchange === null) this.#rest();
+    });
+  }
+
+  /** Waits for the handshakes, before which a write would be queued. @returns their failure */
+  established(timeoutMs: number): Promise<Failure | null> {
+    if (!this.#isEstablished) this.#socket.setTimeout(timeoutMs);
+    return this.#handshake.promise;
   }
 
   get isOpen(): boolean {
@@ -114,18 +130,10 @@ export class SocketConnection implements BulkConnection {
     return { head: reader.head, count: reader.count };
   }
 
-  async ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome> {
-    const { target, headers } = signed(call, body);
-    const text = requestHead(call.method, target, headers);
-    if (text === null || Date.now() > call.sendByMs || !this.isOpen) {
-      this.#rest();
-      return null;
-    }
-    const head = Buffer.from(text, "latin1");
-    const reader = new WholeReader(call.method === "HEAD");
-    const bytes = body === null ? head : Buffer.concat([head, body]);
-    const failure = await this.#send(bytes, [], reader, call.timeoutMs);
-    return failure ?? reader.answer();
+  /** @param isHead whether the request is a HEAD */
+  async ask(request: Buffer, isHead: boolean, timeoutMs: number): Promise<WholeAnswer | Failure> {
+    const reader = new WholeReader(isHead);
+    return (await this.#send(request, [], reader, timeoutMs)) ?? reader.answer();
   }
 
   readonly close = (): void => this.#close(CANCELLED);
@@ -168,6 +176,7 @@ export class SocketConnection implements BulkConnection {
 
   #close(failure: Failure | null): void {
     this.#socket.destroy();
+    if (!this.#isEstablished) this.#handshake.resolve(failure ?? HUNG_UP);
     this.#finish(failure);
   }
 

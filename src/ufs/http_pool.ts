@@ -1,5 +1,5 @@
 /**
- * A pool of direct connections to one origin (http_connection.ts).
+ * A pool of connections to one origin (http_connection.ts).
  * @module
  */
 import { Semaphore } from "../base/world/concurrency.ts";
@@ -9,15 +9,10 @@ import {
   type BulkAnswer,
   type BulkConnection,
   requestHead,
-  type SmallOutcome,
 } from "./http_connection.ts";
-import type { SmallRequest } from "./s3/s3_signer.ts";
-import type { Confirm } from "./under_file_system.ts";
 
 const NO_ANSWER: BulkAnswer = { head: null, count: 0 };
 const NO_BYTES = Buffer.alloc(0);
-/** As long as a proof of leadership (leadership_proof.ts). */
-const CONFIRMED_MS = 100;
 
 export type Outgoing = {
   readonly target: string;
@@ -28,24 +23,17 @@ export type Outgoing = {
   readonly expects?: Readonly<Record<string, string>>;
 };
 
-export type Asking = {
-  readonly body?: Uint8Array;
-  readonly signal?: AbortSignal | undefined;
-  /** Precedes the write to a socket, which may still be connecting, by CONFIRMED_MS at most. */
-  readonly confirm?: Confirm | undefined;
-};
-
-export class HttpPool {
-  readonly #connect: () => BulkConnection;
+export class HttpPool<Connection extends BulkConnection = BulkConnection> {
+  /** The longest silence during a request; 0 for no limit. */
+  readonly timeoutMs: number;
+  readonly #connect: () => Connection;
   readonly #slots: Semaphore;
-  readonly #timeoutMs: number;
-  readonly #idle: BulkConnection[] = [];
+  readonly #idle: Connection[] = [];
 
-  /** @param timeoutMs longest silence during a request; 0 for no limit */
-  constructor(connect: () => BulkConnection, countMax: number, timeoutMs: number) {
+  constructor(connect: () => Connection, countMax: number, timeoutMs: number) {
+    this.timeoutMs = timeoutMs;
     this.#connect = connect;
     this.#slots = new Semaphore(countMax);
-    this.#timeoutMs = timeoutMs;
   }
 
   /** @param into as long as the range. It is not written after the GET has resolved */
@@ -57,14 +45,9 @@ export class HttpPool {
     return this.#slots.run(() => this.#send("PUT", 200, request, { pieces, into: NO_BYTES }));
   }
 
-  ask(request: SmallRequest, { body, signal, confirm }: Asking = {}): Promise<SmallOutcome> {
-    return this.#slots.run(async () => {
-      if (confirm !== undefined) await confirm();
-      if (signal?.aborted) return null;
-      const sendByMs = confirm === undefined ? Infinity : Date.now() + CONFIRMED_MS;
-      const call = { timeoutMs: this.#timeoutMs, sendByMs, ...request };
-      return this.#use(signal, (connection) => connection.ask(call, body ?? null));
-    });
+  /** Lends a connection, which may be a new one. */
+  use<T>(call: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.#slots.run(() => this.#use(undefined, call));
   }
 
   async #send(method: string, status: number, request: Outgoing, bodies: Bodies) {
@@ -72,11 +55,11 @@ export class HttpPool {
     if (request.signal?.aborted || head === null) return NO_ANSWER;
     request.onSend?.();
     const expected = { status, headers: request.expects ?? {} };
-    const call = { head, expected, timeoutMs: this.#timeoutMs };
+    const call = { head, expected, timeoutMs: this.timeoutMs };
     return this.#use(request.signal, (connection) => connection.run(call, bodies));
   }
 
-  async #use<T>(signal: AbortSignal | undefined, call: (connection: BulkConnection) => Promise<T>) {
+  async #use<T>(signal: AbortSignal | undefined, call: (connection: Connection) => Promise<T>) {
     const connection = this.#take();
     using _ = signal && onAbort(signal, () => connection.close());
     const answer = await call(connection);
@@ -84,7 +67,7 @@ export class HttpPool {
     return answer;
   }
 
-  #take(): BulkConnection {
+  #take(): Connection {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
     return connection ?? this.#connect();

@@ -139,6 +139,11 @@ export class ProxyRouter extends Agent {
     this.#pool = new ProxyPool(proxy, scheme === "https" ? options : {});
   }
 
+  /** The agent for a server that is reached without the proxy; null for others. */
+  bypassFor(host: string, port: number): HttpAgent | null {
+    return this.#proxy.isBypassed(host, port) ? this.#direct : null;
+  }
+
   override connect(
     request: ClientRequest,
     { host = "", port, secureEndpoint }: AgentConnectOpts,

@@ -1,6 +1,6 @@
 /**
- * A direct connection that lies on a data thread. A call costs the main thread one message each way.
- * The thread also computes the checksums of a body, and signs small requests.
+ * A connection for ranges and parts that lies on a data thread. A call costs the main thread one
+ * message each way. The thread also computes the checksums of a body.
  * Bytes of the buffer pool pass by reference, and others as copies.
  * @module
  */
@@ -11,15 +11,11 @@ import type { Endpoint } from "../data_plane/link.ts";
 import { Payload, releaseAll } from "../data_plane/payload.ts";
 import type { ThreadSlot } from "../data_plane/thread_pool.ts";
 import type { Service } from "../data_plane/thread_protocol.ts";
-import type { WholeAnswer } from "./http_answers.ts";
 import {
   type Bodies,
   type BulkAnswer,
   type BulkCall,
   type BulkConnection,
-  type Failure,
-  type SmallCall,
-  type SmallOutcome,
   SocketConnection,
 } from "./http_connection.ts";
 import { dialStore, type StoreAddress } from "./store_sockets.ts";
@@ -27,15 +23,11 @@ import { dialStore, type StoreAddress } from "./store_sockets.ts";
 type Commands = {
   /** @param into a length for memory that the thread cannot reach */
   run(call: BulkCall, pieces: readonly Payload[], into: Payload | number): void;
-  ask(call: SmallCall, body: Uint8Array | null): void;
   close(): void;
 };
 type Events = {
   /** @param body for such memory */
   answered(answer: BulkAnswer, body: Uint8Array | null, isOpen: boolean): void;
-  /** @param body apart, since only then its bytes alone are cloned */
-  replied(head: Omit<WholeAnswer, "body">, body: Buffer, isOpen: boolean): void;
-  failed(failure: Failure | null, isOpen: boolean): void;
   closed(): void;
 };
 
@@ -45,19 +37,14 @@ export class ThreadConnection implements BulkConnection {
   #thread: Endpoint<Commands, Events> | null = null;
   readonly #opened: Promise<void>;
   #running: { readonly into: Uint8Array; resolve(answer: BulkAnswer): void } | null = null;
-  #asking: ((outcome: SmallOutcome) => void) | null = null;
 
   constructor(slot: ThreadSlot, address: StoreAddress) {
     this.#opened = slot.thread.then((thread) => {
       if (!this.isOpen) return;
       this.#thread = thread.open(BULK_CONNECTION, withBackoff(address)).listen({
         answered: (answer, body, isOpen) => this.#finish(answer, body, isOpen),
-        replied: ({ status, headers }, body, isOpen) =>
-          this.#reply({ status, headers, body }, isOpen),
-        failed: (failure, isOpen) => this.#reply(failure, isOpen),
         closed: () => {
           this.#thread?.close();
-          this.#reply(null, false); // a call that was sent has had its outcome
           this.#finish({ head: null, count: 0 }, null, false);
         },
       });
@@ -77,25 +64,10 @@ export class ThreadConnection implements BulkConnection {
     });
   }
 
-  async ask(call: SmallCall, body: Uint8Array | null): Promise<SmallOutcome> {
-    if (this.#thread === null) await this.#opened;
-    if (this.#thread === null || !this.isOpen) return null;
-    this.#thread.send("ask", call, body);
-    return new Promise((resolve) => {
-      this.#asking = resolve;
-    });
-  }
-
   /** The call ends only with the thread's answer, since that may still write its memory. */
   close(): void {
     this.isOpen = false;
     this.#thread?.send("close");
-  }
-
-  #reply(outcome: SmallOutcome, isOpen: boolean): void {
-    this.isOpen &&= isOpen;
-    this.#asking?.(outcome);
-    this.#asking = null;
   }
 
   #finish(answer: BulkAnswer, body: Uint8Array | null, isOpen: boolean): void {
@@ -131,17 +103,7 @@ export const BULK_CONNECTION: Service<StoreAddress, Commands, Events> = {
       const crcs = isWhole && { crcs: dataPlane().kernel.pageCrcs(target.bytes) };
       main.send("answered", { ...answer, ...crcs }, body, connection.isOpen);
     };
-    const ask = async (...values: Parameters<Commands["ask"]>) => {
-      const outcome = await connection.ask(...values);
-      if (outcome === null || "code" in outcome)
-        return main.send("failed", outcome, connection.isOpen);
-      const { status, headers, body } = outcome;
-      main.send("replied", { status, headers }, body, connection.isOpen);
-    };
     main.listen({
-      ask(...values) {
-        if (connection.isOpen) running = ask(...values);
-      },
       run(...values) {
         if (connection.isOpen) running = run(...values);
       },

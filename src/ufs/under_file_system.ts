@@ -119,7 +119,10 @@ export type UfsPublishing = UfsChange &
  * Looking at what is there may take long. So this is called right before a store is changed; when
  * it rejects, nothing is changed.
  */
-export type Confirm = () => Promise<void> | void;
+// biome-ignore lint/suspicious/noConfusingVoidType: it is a result, which callers may leave out
+export type Confirm = () => Promise<Retract | void> | void;
+/** Says that no change was sent, or will be, on one confirmation. A driver may leave it out. */
+export type Retract = () => void;
 export type UfsConfirming = { readonly confirm?: Confirm | undefined };
 
 /** The circumstances of a change, which let a driver save requests. */

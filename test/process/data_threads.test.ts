@@ -18,15 +18,17 @@ import { FileSystem } from "../../src/client/file_system.ts";
 import { NextChunk } from "../../src/client/write/next_chunk.ts";
 import { dataPlane, useDataPlane } from "../../src/data_plane/current_plane.ts";
 import { DataPlane } from "../../src/data_plane/data_plane.ts";
+import { threadForRequests } from "../../src/data_plane/request_thread.ts";
 import { BlockWorker } from "../../src/network/proto/gen/block_worker.ts";
 import { WorkerControl } from "../../src/network/proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { type ReadMessageInit, readBlockCall } from "../../src/network/rpc/read_messages.ts";
 import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
-import type { BulkConnection, SmallOutcome } from "../../src/ufs/http_connection.ts";
+import type { BulkConnection } from "../../src/ufs/http_connection.ts";
 import { HttpPool } from "../../src/ufs/http_pool.ts";
 import { directConnectors, s3Agents } from "../../src/ufs/s3/s3_agents.ts";
-import { ThreadConnection } from "../../src/ufs/thread_connection.ts";
+import { type Asking, Dispatcher } from "../../src/ufs/s3/s3_dispatcher.ts";
+import { StoreClock } from "../../src/ufs/store_clock.ts";
 import { readBlock, writeBlock } from "../../src/worker/streams/block_calls_fixture.ts";
 import { type Fixture, until, withWorker } from "../../src/worker/worker_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -233,30 +235,39 @@ describe("a worker with data threads", () => {
     const aborter = new AbortController();
     const server = createServer(async (request, response) => {
       const body = Buffer.concat(await request.toArray());
-      if (request.url === "/silent") aborter.abort();
-      else if (request.url === "/lost") request.socket.destroy();
-      else response.writeHead(409, { by: request.headers.authorization }).end(body);
+      if (request.url?.startsWith("/silent?")) aborter.abort();
+      else if (request.url?.startsWith("/lost?")) request.socket.destroy();
+      else response.writeHead(409).end(`${request.headers.authorization?.split(" ")[0]}${body}`);
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     t.after(() => server.close().closeAllConnections());
     const { port } = server.address() as AddressInfo;
-    const connect = directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port)?.small;
-    assert.ok(connect?.() instanceof ThreadConnection);
-    const pool = new HttpPool(connect, 1, 0);
-    const login = { region: "r", accessKeyId: "id", secretAccessKey: "s", clockOffsetMs: 0 };
-    const body = content.subarray(0, 100_000);
-    const ask = (path: string, more = {}) =>
-      pool.ask(
-        { method: "PUT", path, query: "", headers: { host: "h" }, login },
-        { body, ...more },
-      );
-    const codeOf = (outcome: SmallOutcome) => outcome && "code" in outcome && outcome.code;
-    assert.equal(codeOf(await ask("/lost")), "ECONNRESET");
-    assert.equal(codeOf(await ask("/silent", { signal: aborter.signal })), "ABORT_ERR");
-    assert.equal(await ask("/ä"), null);
-    const answer = await ask("/");
-    assert.ok(answer !== null && "status" in answer && body.equals(answer.body));
-    assert.match(`${answer.status} ${answer.headers.get("by")}`, /^409 AWS4-HMAC-SHA256 /);
+    const { address } = directConnectors(s3Agents(1).httpAgent, "127.0.0.1", port) ?? assert.fail();
+    const origin = { id: 0, address, connectionsMax: 1, timeoutMs: 0 };
+    const credentials = async () => ({ accessKeyId: "id", secretAccessKey: "s" });
+    const small = new Dispatcher(
+      threadForRequests() ?? assert.fail(),
+      { origin, path: "/", headers: { host: "h" } },
+      { region: "r", credentials, clock: { systemClockOffset: 0 } },
+      { clock: new StoreClock(), onRequest: () => {} },
+    );
+    const body = Buffer.from("body".repeat(1000));
+    const put = (key: string, how: Asking = {}, headers = {}) =>
+      small.run("put", [key, headers, body], how);
+    assert.deepEqual(await put("lost"), { code: "ECONNRESET", message: "socket hang up" });
+    assert.match(JSON.stringify(await put("silent", { signal: aborter.signal })), /ABORT_ERR/);
+    assert.equal(await put("a", {}, { note: "ä" }), null);
+    assert.equal(await put("\ud800"), null);
+    assert.deepEqual(await put("a"), { status: 409, body: `AWS4-HMAC-SHA256${body}` });
+
+    // The first permit is too old when it reaches the thread.
+    const steps: string[] = [];
+    const confirm = async () => {
+      if (steps.push("confirmed") === 1) t.mock.method(Date, "now", () => 0, { times: 1 });
+      return () => void steps.push("retracted");
+    };
+    assert.match(JSON.stringify(await put("a", { confirm })), /"status":409/);
+    assert.deepEqual(steps, ["confirmed", "retracted", "confirmed"]);
   });
 
   test("tells members, other clients with TLS and plain ones apart", async (t) => {

@@ -8,31 +8,30 @@ import type { Agent as HttpAgent } from "node:http";
 import type { AgentOptions, RequestOptions } from "node:https";
 import { isIP, type OnReadOpts, type Socket } from "node:net";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { slotForRequests } from "../../data_plane/request_thread.ts";
-import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import { PlainAgent, SecureAgent, targetOf } from "../http_agents.ts";
 import { type BulkConnection, SocketConnection } from "../http_connection.ts";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
 import { connectOnThread, type StoreAddress, trusting } from "../store_sockets.ts";
 import { ThreadConnection } from "../thread_connection.ts";
 
-/** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
-export function directConnectors(agent: HttpAgent, host: string, port: number | undefined) {
+/** How to connect as an agent does, but outside its pool. Null when it uses a proxy. */
+export function directConnectors(given: HttpAgent, host: string, port: number) {
+  const agent = given instanceof ProxyRouter ? given.bypassFor(host, port) : given;
   if (!(agent instanceof ThreadedPlainAgent || agent instanceof ThreadedSecureAgent)) return null;
   const place =
     agent instanceof ThreadedSecureAgent
-      ? { ...agent.options, host, port: port ?? 443, servername: isIP(host) === 0 ? host : "" }
-      : { host, port: port ?? 80 };
+      ? { ...agent.options, host, port, servername: isIP(host) === 0 ? host : "" }
+      : { host, port };
+  const address = agent.addressOf(place);
   const connect = (onread: OnReadOpts) => {
     const options = { ...place, noDelay: true, onread };
     return agent.createConnection(options);
   };
-  const on = (slot: ThreadSlot | undefined): BulkConnection =>
-    slot ? new ThreadConnection(slot, agent.addressOf(place)) : new SocketConnection(connect);
-  return {
-    bulk: () => on(dataPlane().threadPool?.forConnection()),
-    small: () => on(slotForRequests()),
+  const bulk = (): BulkConnection => {
+    const slot = dataPlane().threadPool?.forConnection();
+    return slot ? new ThreadConnection(slot, address) : new SocketConnection(connect);
   };
+  return { address, connectionsMax: agent.maxSockets, bulk };
 }
 
 type Route = {

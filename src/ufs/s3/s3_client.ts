@@ -48,11 +48,19 @@ import {
   withAcceptedHeaders,
   withUsableKey,
 } from "./s3_header_fields.ts";
-import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
+import {
+  corrected,
+  type HeadedObject,
+  MAKER,
+  needsCorrection,
+  nullIfUnlisted,
+  objectOf,
+} from "./s3_heads.ts";
 import { BodyIntegrity } from "./s3_integrity.ts";
 import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { StoreFeature } from "./s3_mode.ts";
+import type { Found } from "./s3_operations.ts";
 import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
@@ -84,11 +92,20 @@ export type ObjectBucket = Omit<
   | "beginEncrypted"
   | "getInto"
   | "pageDigest"
+  | "lookUp"
+  | "removeIfUnchanged"
 > &
   Partial<
     Pick<
       S3Bucket,
-      "attemptsMax" | "noteWithoutKey" | "copyPart" | "beginEncrypted" | "getInto" | "pageDigest"
+      | "attemptsMax"
+      | "noteWithoutKey"
+      | "copyPart"
+      | "beginEncrypted"
+      | "getInto"
+      | "pageDigest"
+      | "lookUp"
+      | "removeIfUnchanged"
     >
   >;
 
@@ -102,7 +119,6 @@ type CopyFields = Partial<CopyObjectCommandInput>;
 export const REMOVED_AT_ONCE_MAX = 1000;
 /** Begins the mark of a multipart copy. */
 export const COPY_MAKER = "copy-";
-const MAKER = "rockpool-maker";
 const LISTED_AT_ONCE = 1000;
 const KEYLESS_ETAGS_MAX = 100_000;
 
@@ -111,6 +127,8 @@ export class S3Bucket {
   readonly traits: BucketTraits;
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
+  /** Null until the SDK is loaded. */
+  #ready: Loaded | null = null;
   readonly #secrets: readonly string[];
   readonly #integrity: Readonly<Record<"objects" | "parts", BodyIntegrity>>;
   readonly #copyConditions: StoreFeature;
@@ -133,7 +151,10 @@ export class S3Bucket {
     this.#copyConditions = new StoreFeature("copyConditions", options.onModeChange);
     this.#removalConditions = new StoreFeature("removalConditions", options.onModeChange);
     this.#loaded = load(options);
-    this.#loaded.catch(() => {}); // thrown by each call
+    const onLoaded = (loaded: Loaded) => {
+      this.#ready = loaded;
+    };
+    this.#loaded.then(onLoaded, () => {}); // thrown by each call
   }
 
   /** See S3Options. */
@@ -148,23 +169,28 @@ export class S3Bucket {
 
   /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
   async head(key: string): Promise<S3Object | null> {
-    const head = this.#call(`look at ${this.#at(key)}`, async (loaded) => {
-      const found = (await loaded.reads?.head(key)) ?? (await lookAt(loaded, this.#key(key))).found;
-      if (found === "missing") return null;
-      const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
-      if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
-      return {
-        lengthBytes: found.ContentLength ?? 0,
-        lastModifiedMs: found.LastModified?.getTime() ?? 0,
-        etag: bare(found.ETag),
-        maker: found.Metadata?.[MAKER] ?? null,
-        isRecoded: found.ContentLength === undefined,
-        ...etagsIn(found),
-      };
-    });
+    const found = (await this.#ready?.reads?.head(key)) ?? (await this.#headBySdk(key));
+    if (found === null || found === "missing") return null;
+    return needsCorrection(found) ? corrected(this, key, found) : found;
+  }
+
+  #headBySdk(key: string): Promise<HeadedObject | null> {
+    const head = this.#call(`look at ${this.#at(key)}`, async (loaded) =>
+      objectOf((await lookAt(loaded, this.#key(key))).found),
+    );
     const checked = head.catch((error: unknown) => nullIfUnlisted(this, key, error));
-    const object = await orNull(withReason(checked, () => this.list(key, { atOnce: 1 })));
-    return object?.isRecoded === true ? asListed(this, key, object) : object;
+    return orNull(withReason(checked, () => this.list(key, { atOnce: 1 })));
+  }
+
+  /**
+   * As `head`, and a listing below the key if it has no object, in one step of the request thread.
+   * @param listsAhead whether both requests leave at once
+   * @returns null when the caller must ask for each
+   */
+  async lookUp(key: string, listsAhead: boolean): Promise<Found | null> {
+    const found = (await this.#ready?.reads?.lookUp(key, listsAhead)) ?? null;
+    if (found === null || typeof found === "string" || !needsCorrection(found)) return found;
+    return (await corrected(this, key, found)) ?? "noObject";
   }
 
   /**
@@ -248,9 +274,7 @@ export class S3Bucket {
         );
         return bare(ETag);
       };
-      return integrity.isSmall(bytes)
-        ? changes.put(input, { body: bytes, ...how }, bySdk)
-        : bySdk();
+      return integrity.isSmall(bytes) ? changes.put(input, bytes, how, bySdk) : bySdk();
     });
   }
 
@@ -485,7 +509,7 @@ export class S3Bucket {
   /** No error when there is no such object. */
   #delete(key: string, IfMatch: string | undefined, how: Changing): Promise<unknown> {
     const removal = this.#call(`remove ${this.#at(key)}`, ({ sdk, client, once, changes }) =>
-      changes.remove(key, IfMatch, how, async () => {
+      changes.remove(key, IfMatch ?? null, how, async () => {
         const command = new sdk.DeleteObjectCommand({ ...this.#key(key), IfMatch });
         await (how.isRepeatable ? client : once).send(confirmed(command, how.confirm));
       }),
@@ -502,6 +526,17 @@ export class S3Bucket {
     const object = await this.head(key);
     if (object === null) return true;
     return object.etag === etag && this.removeSeen(key, etag, confirm);
+  }
+
+  /**
+   * As `removeVersion`, in one step of the request thread, which is not repeated.
+   * @returns false when nothing was removed, for whatever reason
+   */
+  removeIfUnchanged(key: string, version: Original, confirm?: Confirm): Promise<boolean> {
+    const ifMatch = this.#removalConditions.isUsed ? `"${version.etag}"` : null;
+    return this.#call(`remove ${this.#at(key)}`, ({ changes }) =>
+      changes.removeIfUnchanged(key, ifMatch, version, { confirm }),
+    );
   }
 
   /** As `removeVersion`, for an object that the caller has just looked at. */
@@ -763,7 +798,7 @@ export class S3Bucket {
 
   async #call<T>(what: string, work: (loaded: Loaded) => Promise<T>): Promise<T> {
     try {
-      return await work(await this.#loaded);
+      return await work(this.#ready ?? (await this.#loaded));
     } catch (error) {
       throw this.#error(what, error);
     }

@@ -126,5 +126,5 @@ test("a change is not sent without its confirmation, or long after it", async (t
   let nowMs = Date.now();
   t.mock.method(Date, "now", () => (nowMs += 1000));
   await bucket.removeOnce("key", "etag", () => void seen.push("?"));
-  assert.equal(seen.join(" "), "? ? sdk");
+  assert.equal(seen.join(" "), "? ? ? sdk");
 });

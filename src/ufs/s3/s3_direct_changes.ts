@@ -7,13 +7,12 @@
  * @module
  */
 import type { PutObjectCommandInput, S3Client } from "@aws-sdk/client-s3";
-import type { WholeAnswer } from "../http_answers.ts";
-import type { Failure } from "../http_connection.ts";
-import type { Asking } from "../http_pool.ts";
-import { errorOfAnswer, errorOfStatus, isPassingError, isProxyPage } from "./s3_errors.ts";
-import { bare } from "./s3_listing.ts";
+import type { Asking, Dispatcher } from "./s3_dispatcher.ts";
+import { errorOfAnswer, errorOfStatus, isPassingError } from "./s3_errors.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
-import { type ObjectRequest, onAccepted, type Template, type Templates } from "./s3_template.ts";
+import type { ChangeResult } from "./s3_operations.ts";
+import { onAccepted, type Template, type Templates } from "./s3_template.ts";
+import type { Original } from "./s3_types.ts";
 
 /** The SDK follows a bucket to its region, and finds a checksum that the store takes. */
 const REFUSALS = [301, 307, 400, 403, 405, 411, 501];
@@ -42,23 +41,17 @@ export type Changing = Asking & {
 };
 export type PutInput = Omit<PutObjectCommandInput, "Body"> & { readonly Key: string };
 
+type Method = "PUT" | "DELETE";
+type Failed = Exclude<ChangeResult, string>;
+
 export class DirectChanges {
-  readonly #templates: Templates;
-  readonly #onRequest: () => void;
   /** Each change would be sent twice to a store that takes only those of the SDK. */
   readonly #direct: StoreFeature;
   /** By method. */
   readonly #learned = new Map<string, Template | null>();
   #refusalCount = 0;
 
-  constructor(
-    clients: readonly S3Client[],
-    templates: Templates,
-    onRequest = () => {},
-    onModeChange?: OnModeChange,
-  ) {
-    this.#templates = templates;
-    this.#onRequest = onRequest;
+  constructor(clients: readonly S3Client[], templates: Templates, onModeChange?: OnModeChange) {
     this.#direct = new StoreFeature("directChanges", onModeChange);
     for (const client of clients)
       onAccepted(client, /^(Put|Delete)ObjectCommand$/, (sent, key) => {
@@ -67,62 +60,59 @@ export class DirectChanges {
   }
 
   /** @returns the etag; "" when the store tells none */
-  put(input: PutInput, asking: Changing, bySdk: () => Promise<string>): Promise<string> {
+  async put(input: PutInput, body: Uint8Array, how: Changing, bySdk: () => Promise<string>) {
     const headers = headersOf(input);
-    if (headers === null) return bySdk();
-    const request = { method: "PUT", key: input.Key, query: "x-id=PutObject", headers } as const;
-    return this.#send(request, asking, bySdk, (answer) => bare(answer.headers.get("etag")));
+    const result = headers && (await this.#for("PUT")?.run("put", [input.Key, headers, body], how));
+    return this.#settle("PUT", result ?? null, how, bySdk);
   }
 
-  /** @param ifMatch left out: any version */
-  remove(key: string, ifMatch: string | undefined, asking: Changing, bySdk: () => Promise<void>) {
-    const headers = ifMatch === undefined ? {} : { "if-match": ifMatch };
-    const request = { method: "DELETE", key, query: "x-id=DeleteObject", headers } as const;
-    return this.#send(request, asking, bySdk, () => {});
+  /** @param ifMatch null: any version */
+  async remove(key: string, ifMatch: string | null, how: Changing, bySdk: () => Promise<void>) {
+    const result = await this.#for("DELETE")?.run("remove", [key, ifMatch], how);
+    await this.#settle("DELETE", result ?? null, how, bySdk);
   }
 
-  async #send<T>(
-    request: ObjectRequest,
-    asking: Changing,
-    bySdk: () => Promise<T>,
-    resultOf: (answer: WholeAnswer) => T,
-  ): Promise<T> {
-    const template = this.#learned.get(request.method);
-    if (!template?.direct || !this.#direct.isUsed) return bySdk();
-    const filled = await this.#templates.filled(template, request);
-    const outcome = await template.direct.small.ask(filled, asking);
-    if (outcome === null) return bySdk();
-    this.#onRequest();
-    if ("status" in outcome && isSuccess(outcome)) {
-      this.#refusalCount = 0;
-      return resultOf(outcome);
-    }
-    const error = errorOf(outcome);
-    const isRefusal = "status" in outcome && REFUSALS.includes(outcome.status);
+  /** Looks at an object, and removes it if it is this version. @returns false if it surely stays */
+  async removeIfUnchanged(key: string, ifMatch: string | null, version: Original, how: Asking) {
+    const { etag, lengthBytes } = version;
+    const small = this.#for("DELETE");
+    const result = await small?.run("removeIfUnchanged", [key, ifMatch, etag, lengthBytes], how);
+    if (typeof result === "string") return true;
+    if (result === null || result === undefined || isRefusal(result)) return false;
+    if ("status" in result && result.status >= 300 && result.status < 500) return false;
+    throw errorOf(result);
+  }
+
+  #for(method: Method): Dispatcher | undefined {
+    return this.#direct.isUsed ? this.#learned.get(method)?.small : undefined;
+  }
+
+  #settle<T>(method: Method, result: ChangeResult | null, how: Changing, bySdk: () => Promise<T>) {
+    if (result === null) return bySdk();
+    if (typeof result !== "string") return this.#recover(method, result, how, bySdk);
+    this.#refusalCount = 0;
+    return result;
+  }
+
+  async #recover<T>(method: Method, failed: Failed, how: Changing, bySdk: () => Promise<T>) {
+    const error = errorOf(failed);
     // Changes that fail at the same time count once.
-    const isFirst = isRefusal && this.#learned.delete(request.method);
-    const blamesForm = isRefusal && !isPassingError(error);
-    if (!blamesForm && asking.isRepeatable !== true) throw error;
+    const isFirst = isRefusal(failed) && this.#learned.delete(method);
+    const blamesForm = isRefusal(failed) && !isPassingError(error);
+    if (!blamesForm && how.isRepeatable !== true) throw error;
     const result = await bySdk();
     if (blamesForm && isFirst && ++this.#refusalCount >= REFUSALS_MAX) this.#direct.avoid(error);
     return result;
   }
 }
 
-function isSuccess({ status, headers, body }: WholeAnswer): boolean {
-  return status < 300 && !isProxyPage(headers) && !isLateError(body);
+function isRefusal(failed: Failed): boolean {
+  return "status" in failed && REFUSALS.includes(failed.status);
 }
 
-/** A store may fail after it has sent the status 200. The SDK takes that for a 503. */
-function isLateError(body: Buffer): boolean {
-  return body.toString().trimEnd().endsWith("</Error>");
-}
-
-function errorOf(outcome: WholeAnswer | Failure): Error {
-  if ("code" in outcome) return Object.assign(new Error(outcome.message), { code: outcome.code });
-  const { status, body } = outcome;
-  if (status >= 300) return errorOfStatus(status, body.toString());
-  return isLateError(body) ? errorOfStatus(503, body.toString()) : errorOfAnswer("");
+function errorOf(failed: Failed): Error {
+  if ("code" in failed) return Object.assign(new Error(failed.message), { code: failed.code });
+  return failed.status >= 300 ? errorOfStatus(failed.status, failed.body) : errorOfAnswer("");
 }
 
 function headersOf({ Bucket: _, Key: __, Metadata = {}, ...fields }: PutInput) {

@@ -2,8 +2,8 @@
  * Sends the parts of uploads past the SDK and Node's HTTP client, which would take a quarter of the
  * main thread's time for them.
  *
- * As in s3_direct_reads.ts, a part that the SDK has sent is the template for the next ones. After any
- * failure the SDK sends the part again, which replaces what the store may have got.
+ * As in s3_direct_reads.ts, a part that the SDK has sent is the template for the next ones. After
+ * any failure the SDK sends the part again, which replaces what the store may have got.
  * @module
  */
 import type { S3Client, UploadPartCommandOutput } from "@aws-sdk/client-s3";
@@ -12,8 +12,8 @@ import { uriEncode } from "../../base/common/uri_encode.ts";
 import type { ResponseHead } from "../http_answers.ts";
 import { type BodyIntegrity, UNSIGNED_PAYLOAD } from "./s3_integrity.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
-import { BODY_CRC, BODY_HASH, signed } from "./s3_signer.ts";
-import { onAccepted, type Template, type Templates } from "./s3_template.ts";
+import { BODY_CRC, BODY_HASH } from "./s3_signer.ts";
+import { onAccepted, signedBy, type Template, type Templates } from "./s3_template.ts";
 import type { UploadBody } from "./upload_body.ts";
 
 /** Statuses that may blame a request's form, if the SDK's succeeds. 0 is that of no HTTP. */
@@ -33,7 +33,6 @@ type Answer = Pick<UploadPartCommandOutput, "ETag"> & {
 };
 
 export class DirectParts {
-  readonly #templates: Templates;
   readonly #onRequest: () => void;
   #template: Template | null = null;
   #isSecure = false;
@@ -48,7 +47,6 @@ export class DirectParts {
     onModeChange?: OnModeChange,
   ) {
     this.#direct = new StoreFeature("directParts", onModeChange);
-    this.#templates = templates;
     this.#onRequest = onRequest;
     onAccepted(client, /^UploadPartCommand$/, (sent, key) => {
       if (!(BODY_CRC in sent.headers)) return;
@@ -83,8 +81,7 @@ export class DirectParts {
 
   async #put(template: Template, part: DirectPart, isUnsigned: boolean) {
     const { key, uploadId, number, body, signal } = part;
-    if (template.direct === null) return null;
-    const filled = await this.#templates.filled(template, {
+    const head = await signedBy(template, {
       method: "PUT",
       key,
       query: `partNumber=${number}&uploadId=${uriEncode(uploadId)}&x-id=UploadPart`,
@@ -95,7 +92,7 @@ export class DirectParts {
       },
     });
     const pieces = body.pieces.map(({ bytes }) => bytes);
-    const request = { ...signed(filled, null), signal, onSend: this.#onRequest };
-    return (await template.direct.parts.put(request, pieces)).head;
+    const request = { ...head, signal, onSend: this.#onRequest };
+    return (await template.parts.put(request, pieces)).head;
   }
 }

@@ -1,11 +1,44 @@
 /**
- * Corrects answers to HEAD by a listing, for stores that tell of other things than stored objects.
+ * Reads answers to HEAD, and corrects them by a listing where a store tells of other things than
+ * stored objects.
  * @module
  */
 
+import type { HeadObjectCommandOutput } from "@aws-sdk/client-s3";
+import { etagsIn } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
-import type { ListedKey, S3Page } from "./s3_listing.ts";
+import { bare, type ListedKey, type S3Page } from "./s3_listing.ts";
 import type { S3Object } from "./s3_types.ts";
+
+/** The metadata that has the word of an object's writer. */
+export const MAKER = "rockpool-maker";
+
+/** An object before any correction. See `isFolderOnly`. */
+export type HeadedObject = S3Object & { readonly mayBeFolder?: true };
+
+export function objectOf(found: HeadObjectCommandOutput): HeadedObject {
+  return {
+    lengthBytes: found.ContentLength ?? 0,
+    lastModifiedMs: found.LastModified?.getTime() ?? 0,
+    etag: bare(found.ETag),
+    maker: found.Metadata?.[MAKER] ?? null,
+    isRecoded: found.ContentLength === undefined,
+    ...etagsIn(found),
+    ...(found.VersionId === "null" && found.ContentLength === 0 && { mayBeFolder: true }),
+  };
+}
+
+/** Null for a folder. */
+export async function corrected(
+  bucket: Lister,
+  key: string,
+  { mayBeFolder, ...object }: HeadedObject,
+): Promise<S3Object | null> {
+  if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(bucket, key))) return null;
+  return object.isRecoded === true ? asListed(bucket, key, object) : object;
+}
+
+export const needsCorrection = (object: HeadedObject) => object.mayBeFolder ?? object.isRecoded;
 
 type Lister = {
   list(prefix: string, options: { isFlat?: boolean; atOnce: number }): AsyncGenerator<S3Page>;
@@ -32,7 +65,7 @@ async function findListed(bucket: Lister, key: string): Promise<ListedKey | null
 }
 
 /** Only a listing tells the length and the etag of an object that the store unpacks. */
-export async function asListed(bucket: Lister, key: string, object: S3Object): Promise<S3Object> {
+async function asListed(bucket: Lister, key: string, object: S3Object): Promise<S3Object> {
   const listed = await findListed(bucket, key);
   if (listed === null) return object;
   const { lengthBytes, etag } = listed;
@@ -43,7 +76,7 @@ export async function asListed(bucket: Lister, key: string, object: S3Object): P
  * Whether a key names a folder and no object. In a bucket with versions, SeaweedFS answers HEAD for
  * a folder as for an empty object of the version "null".
  */
-export async function isFolderOnly(bucket: Lister, key: string): Promise<boolean> {
+async function isFolderOnly(bucket: Lister, key: string): Promise<boolean> {
   const { done, value } = await bucket.list(key, { atOnce: 2 }).next();
   if (done === true) return false;
   return value.prefixes.includes(`${key}/`) && !value.objects.some((one) => one.key === key);

@@ -9,7 +9,8 @@ import { OBJECT_KEY_BYTES_MAX } from "../../base/common/limits.ts";
 export const IN_THE_WAY = "is not to be replaced";
 
 export function keyOf(path: string): string {
-  return path.replace(/^\//, "").replace(/\/+$/, "");
+  const key = path.startsWith("/") ? path.slice(1) : path;
+  return key.endsWith("/") ? key.replace(/\/+$/, "") : key;
 }
 
 /** What the keys below a directory begin with. */

@@ -2,7 +2,8 @@
  * Listings of a bucket: their pages, their order, and a search in them.
  * @module
  */
-import type { ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
+import type { ListObjectsV2CommandInput, ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
+import { uriEncode } from "../../base/common/uri_encode.ts";
 
 /** An object's data in a listing. */
 export type S3ListedObject = {
@@ -30,6 +31,21 @@ export type S3Page = {
 
 /** Answer of either version of the listing call. */
 export type Listed = Omit<ListObjectsV2CommandOutput, "KeyCount"> & Pick<S3Page, "digest">;
+
+/** In the order of the names, as a signature needs it. */
+export function queryOf(input: Omit<ListObjectsV2CommandInput, "Bucket">): string {
+  const optional = (name: string, value: string | number | undefined) =>
+    value === undefined ? "" : `&${name}=${uriEncode(`${value}`)}`;
+  const query =
+    optional("continuation-token", input.ContinuationToken) +
+    optional("delimiter", input.Delimiter) +
+    optional("encoding-type", input.EncodingType) +
+    optional("list-type", 2) +
+    optional("max-keys", input.MaxKeys) +
+    optional("prefix", input.Prefix) +
+    optional("start-after", input.StartAfter);
+  return query.slice(1);
+}
 
 export function pageOf(page: Listed): S3Page {
   const isEncoded = page.EncodingType === "url";

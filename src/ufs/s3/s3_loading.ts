@@ -97,17 +97,21 @@ export async function load(options: S3Options): Promise<Loaded> {
   if (attemptsMax > 1) retryWhileThrottled(client);
   const clock = new StoreClock();
   readDates(client, clock);
-  const templates = new Templates(client);
+  const templates = new Templates(client, { clock, onRequest: onRequest ?? (() => {}) });
   const listeners = [onRequest, options.onModeChange] as const;
   return {
     sdk,
     client,
     once,
     clock,
-    reads: dialect?.sign ? null : new DirectReads(client, templates, clock, ...listeners),
+    reads: dialect?.sign ? null : new DirectReads(client, templates, ...listeners),
     parts: new DirectParts(client, templates, ...listeners),
     // A dialect has other conditions, so its requests teach nothing.
-    changes: new DirectChanges(dialect === null ? [client, once] : [], templates, ...listeners),
+    changes: new DirectChanges(
+      dialect === null ? [client, once] : [],
+      templates,
+      options.onModeChange,
+    ),
   };
 }
 

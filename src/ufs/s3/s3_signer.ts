@@ -3,9 +3,8 @@
  * since it clones the request and hashes asynchronously.
  * @module
  */
-import { createHash, createHmac } from "node:crypto";
+import crypto from "node:crypto";
 import { BoundedMap } from "../../base/common/bounded_map.ts";
-import { dataPlane } from "../../data_plane/current_plane.ts";
 
 export type Login = {
   readonly region: string;
@@ -15,38 +14,34 @@ export type Login = {
   /** How far the store's clock is ahead of this host's, once the store has objected. */
   readonly clockOffsetMs: number;
 };
-/** Path and query are in canonical form, and the names of headers in lower case. */
-export type UnsignedRequest = {
+/** Path and query are in canonical form. */
+export type RequestLine = {
   readonly method: "GET" | "HEAD" | "PUT" | "DELETE";
   readonly path: string;
   readonly query: string;
-  readonly headers: Record<string, string>;
 };
-/** All that a thread needs to sign a request. */
-export type SmallRequest = UnsignedRequest & {
-  /** Null for a public bucket. */
-  readonly login: Login | null;
-};
+/** The names of headers are in lower case. */
+export type UnsignedRequest = RequestLine & { readonly headers: Record<string, string> };
+/** @returns the header `Authorization` */
+export type Authorize = (line: RequestLine) => string;
 
 export const BODY_HASH = "x-amz-content-sha256";
 export const BODY_CRC = "x-amz-checksum-crc32c";
 const ALGORITHM = "AWS4-HMAC-SHA256";
-const sha256 = (data: string | Uint8Array) => createHash("sha256").update(data).digest("hex");
-const hmac = (key: string | Buffer, text: string) => createHmac("sha256", key).update(text);
+const BLOCK_BYTES = 64;
+
+/** Node has `hash` since 20.12. It saves a native object, which costs more than a short hash. */
+export const sha256: (data: string | Uint8Array, encoding?: "hex" | "binary") => string =
+  crypto.hash === undefined
+    ? (data, encoding = "hex") => crypto.createHash("sha256").update(data).digest(encoding)
+    : (data, encoding = "hex") => crypto.hash("sha256", data, encoding);
+
 const NO_BODY = sha256("");
 /** By scope and secret. */
-const derivedKeys = new BoundedMap<string, string | Buffer>(256);
+const signers = new BoundedMap<string, (text: string) => string>(256);
 
-/** Completes the request's headers. @param body null also if they describe it already */
-export function signed(request: SmallRequest, body: Uint8Array | null) {
-  const { path, query, headers, login } = request;
-  if (body !== null) {
-    headers["content-length"] = `${body.length}`;
-    headers[BODY_CRC] = base64OfCrc(dataPlane().kernel.crc32c(body));
-    headers[BODY_HASH] = sha256(body);
-  }
-  if (login !== null) sign(request, login, Date.now() + login.clockOffsetMs);
-  return { target: query === "" ? path : `${path}?${query}`, headers };
+export function targetOf({ path, query }: RequestLine): string {
+  return query === "" ? path : `${path}?${query}`;
 }
 
 export function base64OfCrc(crc: number): string {
@@ -56,12 +51,17 @@ export function base64OfCrc(crc: number): string {
 }
 
 /** Adds the signature to the request's headers, which have the hash of a body already. */
-export function sign(
-  { method, path, query, headers }: UnsignedRequest,
-  login: Login,
+export function sign(request: UnsignedRequest, login: Login, nowMs: number): void {
+  const authorization = authorizerOf(request.headers, login, nowMs)(request);
+  request.headers["authorization"] = authorization;
+}
+
+/** Adds the time and the session's token to headers, which any number of requests may then have. */
+export function authorizerOf(
+  headers: Record<string, string>,
+  { region, accessKeyId, secretAccessKey, sessionToken }: Login,
   nowMs: number,
-) {
-  const { region, accessKeyId, secretAccessKey, sessionToken } = login;
+): Authorize {
   const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, "");
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
   headers["x-amz-date"] = time;
@@ -72,22 +72,43 @@ export function sign(
     .sort();
   const lines = names.map((name) => `${name}:${canonical(headers[name])}\n`).join("");
   const signed = names.join(";");
-  const digest = sha256(`${method}\n${path}\n${query}\n${lines}\n${signed}\n${headers[BODY_HASH]}`);
-  const key = keyFor(secretAccessKey, scope);
-  const signature = hmac(key, `${ALGORITHM}\n${time}\n${scope}\n${digest}`).digest("hex");
-  headers["authorization"] =
-    `${ALGORITHM} Credential=${accessKeyId}/${scope}, SignedHeaders=${signed}, Signature=${signature}`;
+  const rest = `${lines}\n${signed}\n${headers[BODY_HASH]}`;
+  const credential = `${ALGORITHM} Credential=${accessKeyId}/${scope}, SignedHeaders=${signed}`;
+  const signatureOf = signerFor(secretAccessKey, scope);
+  return ({ method, path, query }) => {
+    const digest = sha256(`${method}\n${path}\n${query}\n${rest}`);
+    return `${credential}, Signature=${signatureOf(`${ALGORITHM}\n${time}\n${scope}\n${digest}`)}`;
+  };
 }
 
 function canonical(value = ""): string {
   return value.trim().replace(/\s+/g, " ");
 }
 
-function keyFor(secret: string, scope: string): string | Buffer {
-  let key = derivedKeys.get(`${scope} ${secret}`);
-  if (key !== undefined) return key;
-  key = `AWS4${secret}`;
-  for (const part of scope.split("/")) key = hmac(key, part).digest();
-  derivedKeys.set(`${scope} ${secret}`, key);
-  return key;
+function signerFor(secret: string, scope: string): (text: string) => string {
+  const known = signers.get(`${scope} ${secret}`);
+  if (known !== undefined) return known;
+  let key = Buffer.from(`AWS4${secret}`);
+  for (const part of scope.split("/")) key = crypto.createHmac("sha256", key).update(part).digest();
+  const signer = hmacWith(key);
+  signers.set(`${scope} ${secret}`, signer);
+  return signer;
+}
+
+/** HMAC-SHA256 (RFC 2104) by two plain hashes, which take a third of the time of `createHmac`. */
+function hmacWith(key: Buffer): (text: string) => string {
+  const padded = (pad: number, moreBytes: number) => {
+    const block = Buffer.alloc(BLOCK_BYTES + moreBytes, pad);
+    for (const [at, byte] of key.entries()) block[at] = byte ^ pad;
+    return block;
+  };
+  const outer = padded(0x5c, key.length);
+  let inner = padded(0x36, 0);
+  return (text) => {
+    const textBytes = Buffer.byteLength(text);
+    if (inner.length !== BLOCK_BYTES + textBytes) inner = padded(0x36, textBytes);
+    inner.write(text, BLOCK_BYTES);
+    outer.write(sha256(inner, "binary"), BLOCK_BYTES, "binary");
+    return sha256(outer);
+  };
 }

@@ -4,45 +4,35 @@
  * to connect.
  * @module
  */
-import type { Agent, RequestOptions } from "node:http";
+import type { Agent } from "node:http";
 import type { S3Client } from "@aws-sdk/client-s3";
-import { uriEncode } from "../../base/common/uri_encode.ts";
+import { threadForRequests } from "../../data_plane/request_thread.ts";
 import { HttpPool } from "../http_pool.ts";
 import { directConnectors } from "./s3_agents.ts";
-import type { Login, SmallRequest, UnsignedRequest } from "./s3_signer.ts";
+import { Dispatcher, loginOf, type Observers, type Signing } from "./s3_dispatcher.ts";
+import { encodedKey, type Headers, type ObjectRequest } from "./s3_route.ts";
+import { sign, targetOf } from "./s3_signer.ts";
 
-type Headers = Readonly<Record<string, string>>;
 type Sent = Parameters<Awaited<ReturnType<S3Client["config"]["signer"]>>["sign"]>[0];
-type Clock = Pick<S3Client["config"], "systemClockOffset">;
 type NodeHandler = {
   httpHandlerConfigs(): { httpAgent?: Agent; httpsAgent?: Agent; socketTimeout?: number };
 };
-export type ObjectRequest = Pick<UnsignedRequest, "method" | "query"> & {
-  readonly key: string;
-  readonly headers?: Headers;
-};
-/** Apart, so that no kind waits for the connections of another. */
-type Pools = Readonly<Record<"ranges" | "parts" | "small", HttpPool>>;
-export type Template = {
-  readonly connection: RequestOptions;
-  /** Null behind a proxy. */
-  readonly direct: Pools | null;
+/** Apart, so that no kind of request waits for the connections of another. */
+type Connections = NonNullable<ReturnType<typeof connectionsTo>>;
+export type Template = Pick<Connections, "ranges" | "parts"> & {
+  readonly small: Dispatcher;
   /** Ends before the key. */
   readonly path: string;
   readonly headers: Headers;
   /** Null for a public bucket. */
-  readonly region: string | null;
-  /** Each client of the SDK corrects its own clock. */
-  readonly clock: Clock;
+  readonly signing: Signing | null;
 };
 
 /** Access points and directory buckets are signed in other ways. */
 const PLAIN_SIGNATURE = /^AWS4-HMAC-SHA256 Credential=\S*\/\d{8}\/([^/]+)\/s3\/aws4_request/;
 const CONSTANT_HEADER = /^(host|user-agent|x-amz-request-payer)$/;
 
-function encodedKey(key: string): string {
-  return uriEncode(key).replaceAll("%2F", "/");
-}
+let lastOriginId = 0;
 
 /** Passes on each request of some commands that the store has accepted. */
 export function onAccepted(
@@ -64,63 +54,67 @@ export function onAccepted(
 
 export class Templates {
   readonly #config: S3Client["config"];
+  readonly #observers: Observers;
   /** By origin. They outlast templates. */
-  readonly #direct = new Map<string, Pools>();
+  readonly #connections = new Map<string, Connections>();
 
-  constructor({ config }: S3Client) {
+  constructor({ config }: S3Client, observers: Observers) {
     this.#config = config;
+    this.#observers = observers;
   }
 
-  /** Null for a request that cannot be imitated. */
-  of(sent: Sent, key = "", clock: Clock = this.#config): Template | null {
-    const { protocol, hostname, port, path, headers } = sent;
-    const { authorization } = headers;
+  /** Null for a request that cannot be imitated, such as one through a proxy. */
+  of(sent: Sent, key = "", clock: Signing["clock"] = this.#config): Template | null {
+    const { authorization } = sent.headers;
     const region = PLAIN_SIGNATURE.exec(authorization ?? "")?.[1] ?? null;
     const suffix = encodedKey(key);
-    if ((authorization !== undefined && region === null) || !path.endsWith(`/${suffix}`))
+    if ((authorization !== undefined && region === null) || !sent.path.endsWith(`/${suffix}`))
       return null;
-    const handler = this.#config.requestHandler as unknown as NodeHandler; // as in Node
-    const { httpAgent, httpsAgent, socketTimeout: timeout } = handler.httpHandlerConfigs();
-    const agent = protocol === "https:" ? httpsAgent : httpAgent;
-    if (agent === undefined) return null;
-    const host = hostname.replace(/^\[|\]$/g, "");
-    const origin = `${protocol}${host} ${port}`;
-    const direct = this.#direct.get(origin) ?? poolsFor(agent, host, port, timeout);
-    if (direct !== null) this.#direct.set(origin, direct);
-    return {
-      connection: { protocol, host, port, agent, timeout },
-      direct,
-      path: path.slice(0, path.length - suffix.length),
-      headers: Object.fromEntries(
-        Object.entries(headers).filter(([name]) => CONSTANT_HEADER.test(name)),
-      ),
-      region,
-      clock,
-    };
+    const connections = this.#connectionsFor(sent);
+    if (connections === null) return null;
+    const { ranges, parts, origin, thread } = connections;
+    const path = sent.path.slice(0, sent.path.length - suffix.length);
+    const headers = Object.fromEntries(
+      Object.entries(sent.headers).filter(([name]) => CONSTANT_HEADER.test(name)),
+    );
+    const credentials = () => this.#config.credentials();
+    const signing = region === null ? null : { region, credentials, clock };
+    const small = new Dispatcher(thread, { origin, path, headers }, signing, this.#observers);
+    return { ranges, parts, small, path, headers, signing };
   }
 
-  /** The request, with all that its signature needs. */
-  async filled(template: Template, request: ObjectRequest): Promise<SmallRequest> {
-    const { method, query } = request;
-    const path = template.path + encodedKey(request.key);
-    // With a leading spread, V8 would create hidden classes for each request.
-    const headers = Object.assign({}, template.headers, request.headers);
-    const { region } = template;
-    if (region === null) return { method, path, query, headers, login: null };
-    const { accessKeyId, secretAccessKey, sessionToken } = await this.#config.credentials();
-    const clockOffsetMs = template.clock.systemClockOffset;
-    const login: Login = { region, accessKeyId, secretAccessKey, sessionToken, clockOffsetMs };
-    return { method, path, query, headers, login };
+  #connectionsFor({ protocol, hostname, port }: Sent): Connections | null {
+    const origin = `${protocol}${hostname} ${port}`;
+    const known = this.#connections.get(origin);
+    if (known !== undefined) return known;
+    const handler = this.#config.requestHandler as unknown as NodeHandler; // as in Node
+    const { httpAgent, httpsAgent, socketTimeout = 0 } = handler.httpHandlerConfigs();
+    const [agent, usualPort] = protocol === "https:" ? [httpsAgent, 443] : [httpAgent, 80];
+    const host = hostname.replace(/^\[|\]$/g, "");
+    const made = agent ? connectionsTo(agent, host, port ?? usualPort, socketTimeout) : null;
+    if (made !== null) this.#connections.set(origin, made);
+    return made;
   }
 }
 
-function poolsFor(agent: Agent, host: string, port?: number, timeoutMs = 0): Pools | null {
-  const connect = directConnectors(agent, host, port);
-  if (connect === null) return null;
-  const poolOf = (one: typeof connect.bulk) => new HttpPool(one, agent.maxSockets, timeoutMs);
+/** The head of a request for a range or a part. */
+export async function signedBy(template: Template, { method, key, query, ...own }: ObjectRequest) {
+  // With a leading spread, V8 would create hidden classes for each request.
+  const headers = Object.assign({}, template.headers, own.headers);
+  const request = { method, path: template.path + encodedKey(key), query, headers };
+  const login = template.signing && (await loginOf(template.signing));
+  if (login !== null) sign(request, login, Date.now() + login.clockOffsetMs);
+  return { target: targetOf(request), headers };
+}
+
+function connectionsTo(agent: Agent, host: string, port: number, timeoutMs: number) {
+  const direct = directConnectors(agent, host, port);
+  if (direct === null) return null;
+  const { address, connectionsMax, bulk } = direct;
   return {
-    ranges: poolOf(connect.bulk),
-    parts: poolOf(connect.bulk),
-    small: poolOf(connect.small),
+    ranges: new HttpPool(bulk, connectionsMax, timeoutMs),
+    parts: new HttpPool(bulk, connectionsMax, timeoutMs),
+    origin: { id: ++lastOriginId, address, connectionsMax, timeoutMs },
+    thread: threadForRequests(),
   };
 }

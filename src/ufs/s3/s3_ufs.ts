@@ -110,6 +110,8 @@ type RenamingBucket = ObjectBucket & {
 const MODE = 0o700;
 /** The metadata of an object that no HEAD has shown. */
 const UNSEEN = { lastModifiedMs: 0, maker: null, formerEtags: [], notedEtags: [] };
+/** An empty name, "." or "..". */
+const ODD_NAME = /(?:^|\/)\.{0,2}(?:\/|$)/;
 /** Comes last in the order of keys. */
 const LAST_CHARACTER = "\u{10fffd}";
 
@@ -171,9 +173,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
   /** Checks a path and returns its key; "" is the whole bucket. */
   #check(path: string): string {
     const key = keyOf(path);
-    const names = key.split("/");
     const isInside = this.#root === "" || key === this.#root || key.startsWith(`${this.#root}/`);
-    const isPlain = key === "" || !names.some((name) => /^\.{0,2}$/.test(name));
+    const isPlain = key === "" || !ODD_NAME.test(key);
     if (!path.startsWith("/") || !isInside || !isPlain)
       throw new RockpoolError(
         "INVALID_ARGUMENT",
@@ -216,6 +217,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async status(path: string, expectsFile = true): Promise<UfsStatus | null> {
     const key = this.#check(path);
+    const found = key === this.#root ? null : await this.#bucket.lookUp?.(key, !expectsFile);
+    if (found === null || found === undefined) return this.#statusByParts(key, expectsFile);
+    if (typeof found === "object") return this.#fileStatus(key, found);
+    const isDirectory = found === "noObject" ? await this.#isDirectory(key) : found === "directory";
+    return isDirectory ? this.#directoryStatus(key) : null;
+  }
+
+  async #statusByParts(key: string, expectsFile: boolean): Promise<UfsStatus | null> {
     const isRoot = key === this.#root;
     if (isRoot && (await this.#hasAny(prefixOf(key), "", () => false)))
       return this.#directoryStatus(key);
@@ -767,8 +776,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (versions?.length === 0)
       return isPlaceKnown === true && this.#removeMarker(prefixOf(key), confirm);
     const version = unmodifiedSinceMs === undefined ? soleVersionOf(versions ?? true) : null;
-    if (version === null || !(await this.#needsNoCheck(removal, "version"))) return false;
-    return this.#bucket.removeOnce(key, version.ufsFingerprint, confirm);
+    if (version === null || removal.isFirst !== true || isPlaceKnown !== true) return false;
+    const { ufsFingerprint: etag, lengthBytes } = version;
+    if (await this.#conditions.enforces("version"))
+      return this.#bucket.removeOnce(key, etag, confirm);
+    return this.#bucket.removeIfUnchanged?.(key, { etag, lengthBytes }, confirm) ?? false;
   }
 
   /** @returns false unless a directory consists of its marker alone */

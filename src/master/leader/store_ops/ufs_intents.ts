@@ -490,12 +490,16 @@ export class UfsIntents {
     const row = state.view.intent(id);
     invariant(row !== null, "a pending intent has a row");
     if (!isNew) await proposer.proof.ask();
+    const retract = () => {
+      if (--changeCount === 0) pending.isWithdrawable = isWithdrawable;
+    };
     const confirm = async () => {
       await proposer.proof.confirm();
       signal.throwIfAborted();
       if (pending.outcome !== null) throw pending.outcome.refusal;
       pending.isWithdrawable = false;
       changeCount += 1;
+      return retract;
     };
     pending.mayBeDone = true;
     const store = ufs(pending.ufsPaths[0] ?? "");
