@@ -37,7 +37,7 @@ const TAIL_NARROW: usize = 0x0c000;
 const SCAN: usize = 0x0c800;
 const RESULTS: usize = 0x0d000;
 
-const POLYNOMIAL: u32 = 0x82f63b78;
+export const POLYNOMIAL: u32 = 0x82f63b78;
 /** The degree of M: words that elimination leaves. */
 const HISTORY_WORDS: usize = 209;
 const WINDOW_BYTES: usize = 16384;

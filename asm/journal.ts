@@ -5,17 +5,20 @@
  *
  * The host copies the payloads in, and describes them in the arena of `crc32c.ts`:
  *
+ *     0x10000  16 KiB  SHIFTS: 4096 u32, what n zeros multiply the register of a CRC by
  *     0x30000 128 KiB  RECORDS: 4096 rows of four f64: type, index, term, length of the payload
  *     0x50000          the host's: one batch, and the frames that sockets have yet to take
  *
  * Indexes and terms arrive as f64, since the host would have to allocate a BigInt for each u64.
  * @module
  */
-import { crc32c } from "./crc32c";
+import { crc32c, init as initTables, POLYNOMIAL } from "./crc32c";
 import { putVarint } from "./lib/varint";
 
-export { init, scanRecords } from "./crc32c";
+export { scanRecords } from "./crc32c";
 
+const SHIFTS: usize = 0x10000;
+const SHIFTS_COUNT: usize = 4096;
 const RECORDS: usize = 0x30000;
 const ROW_BYTES: usize = 32;
 
@@ -29,6 +32,32 @@ const FRAME_HEADER_BYTES: usize = 20;
 const FRAME_VERSION: u32 = 3;
 const MESSAGE: u32 = 3;
 const APPEND_ENTRIES: u8 = 5;
+
+/** Fills the tables. Call once, before anything else. */
+export function init(): void {
+  initTables();
+  let shift: u32 = 0x80000000; // x^0
+  for (let count: usize = 0; count < SHIFTS_COUNT; count++) {
+    store<u32>(SHIFTS + (count << 2), shift);
+    for (let bit = 0; bit < 8; bit++) shift = timesX(shift);
+  }
+}
+
+function timesX(register: u32): u32 {
+  return (register >>> 1) ^ (POLYNOMIAL & (0 - (register & 1)));
+}
+
+/** As `crc32c` of `length` zeros, which are most of a small batch: one multiplication instead of reading them. */
+function crc32cOfZeros(length: usize, seed: u32): u32 {
+  if (length >= SHIFTS_COUNT) return crc32cOfZeros(length - SHIFTS_COUNT + 1, crc32cOfZeros(SHIFTS_COUNT - 1, seed));
+  let register = ~seed;
+  let product: u32 = 0;
+  for (let shift = load<u32>(SHIFTS + (length << 2)); shift != 0; shift <<= 1) {
+    product ^= register & (0 - (shift >>> 31));
+    register = timesX(register);
+  }
+  return ~product;
+}
 
 function typeOf(row: usize): u32 {
   return <u32>load<f64>(row);
@@ -46,13 +75,18 @@ function lengthOf(row: usize): usize {
   return <usize>load<f64>(row, 24);
 }
 
-/** Writes the header before a payload that is in place. Returns the end of the record. */
-function sealRecord(at: usize, type: u32, index: u64, term: u64, length: usize): usize {
+/** Writes a record's header without its CRC. Returns the CRC of what it has written. */
+function putHeader(at: usize, type: u32, index: u64, term: u64, length: usize): u32 {
   store<u32>(at, <u32>length);
   store<u32>(at, type | (RECORD_VERSION << 8), 4);
   store<u64>(at, index, 8);
   store<u64>(at, term, 16);
-  store<u32>(at, crc32c(at + RECORD_HEADER_BYTES, length, crc32c(at, 24, 0)), 24);
+  return crc32c(at, 24, 0);
+}
+
+/** Writes the header before a payload that is in place. Returns the end of the record. */
+function sealRecord(at: usize, type: u32, index: u64, term: u64, length: usize): usize {
+  store<u32>(at, crc32c(at + RECORD_HEADER_BYTES, length, putHeader(at, type, index, term, length)), 24);
   return at + RECORD_HEADER_BYTES + length;
 }
 
@@ -79,10 +113,11 @@ export function encodeBatch(
   let at = body;
   for (let row = RECORDS; row < RECORDS + <usize>count*ROW_BYTES; row += ROW_BYTES)
     at = sealRecord(at, typeOf(row), indexOf(row), termOf(row), lengthOf(row));
-  memory.fill(at, 0, end - at);
-  sealRecord(at, PAD, 0, 0, end - at - RECORD_HEADER_BYTES);
+  const zeros = at + RECORD_HEADER_BYTES;
+  memory.fill(zeros, 0, end - zeros);
+  store<u32>(at, crc32cOfZeros(end - zeros, putHeader(at, PAD, 0, 0, end - zeros)), 24);
 
-  const chain = crc32c(body, end - body, previousChain);
+  const chain = crc32cOfZeros(end - zeros, crc32c(body, zeros - body, previousChain));
   store<u32>(head, <u32>(end - body));
   store<u32>(head, previousChain, 4);
   store<u32>(head, chain, 8);
