@@ -132,8 +132,8 @@ export class Leadership {
    * enough for them.
    */
   ticksToMessage(): number {
-    if (this.#thrift.isWaiting(this.#log)) return 1;
-    return Math.max(1, this.#config.heartbeatTicks - this.#heartbeatElapsedTicks);
+    const heartbeatTicks = Math.max(1, this.#config.heartbeatTicks - this.#heartbeatElapsedTicks);
+    return Math.min(heartbeatTicks, this.#thrift.ticksToLate(this.#log));
   }
 
   /** This process was suspended, so the silence of its peers proves nothing. */

@@ -18,8 +18,16 @@ export function majorityValue(
   voters: readonly MemberId[],
   reached: (voter: MemberId) => number,
 ): number {
-  const values = voters.map(reached).sort((a, b) => b - a);
-  return values[quorumSize(values.length) - 1] ?? 0;
+  const values = voters.map(reached);
+  const needed = quorumSize(values.length);
+  // Voters are few, so counting is quicker than sorting.
+  let highest: number | null = null;
+  for (const value of values) {
+    let count = 0;
+    for (const other of values) if (other >= value) count += 1;
+    if (count >= needed && (highest === null || value > highest)) highest = value;
+  }
+  return highest ?? 0;
 }
 
 export type VoteResult = "won" | "lost" | "pending";

@@ -53,8 +53,10 @@ test("a voter that stalls holds up a commit for two ticks, and later ones not at
   const { cluster, leader, append, isCommitted } = cluster3Near();
   cluster.isolate(3);
   append();
+  assert.equal(leader.live.ticksToEffect(), 2);
+  cluster.tick(leader, 1);
   assert.equal(leader.live.ticksToEffect(), 1);
-  cluster.tick(leader, 2);
+  cluster.tick(leader, 1);
   cluster.settle();
   assert.ok(isCommitted());
   for (let count = 0; count < 2; count++) {

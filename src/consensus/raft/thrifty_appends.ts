@@ -46,9 +46,10 @@ export class ThriftyAppends {
     this.#race.answered(voter, matchIndex);
   }
 
-  /** Whether a commit depends on the nearest voters alone, so that the next tick matters. */
-  isWaiting({ lastIndex, commitIndex }: Log): boolean {
-    return this.#nearest !== null && commitIndex < lastIndex;
+  /** Ticks until a commit that depends on the nearest voters alone is late. */
+  ticksToLate({ lastIndex, commitIndex }: Log): number {
+    if (this.#nearest === null || commitIndex >= lastIndex) return Number.POSITIVE_INFINITY;
+    return commitIndex < this.#tickIndex ? 1 : 2;
   }
 
   tick({ lastIndex, commitIndex }: Log): void {
