@@ -257,15 +257,7 @@ export function encodeFrame(frame: Frame, sequence: number, crc32c: Crc32c): Uin
   out.writeUInt16LE(0, 14);
   out.set(body, FRAME_HEADER_BYTES);
   out.writeUInt32LE(crc32c(body, crc32c(out.subarray(0, 16))), 16);
-  return plain(out);
-}
-
-/**
- * The same bytes as a plain Uint8Array. The `slice` of a Buffer does not copy, so decoded values
- * would keep whole chunks in memory.
- */
-function plain(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return out;
 }
 
 /** Splits a stream into frames, wherever its chunks end. */
@@ -273,9 +265,12 @@ export class FrameReader {
   readonly #crc32c: Crc32c;
   #bytesMax: number;
   #sequence = 0;
-  #chunks: Uint8Array[] = [];
-  #bufferedBytes = 0;
-  #neededBytes = FRAME_HEADER_BYTES;
+  readonly #header = Buffer.alloc(FRAME_HEADER_BYTES);
+  readonly #covered = this.#header.subarray(0, 16);
+  /** Each frame gets memory of its own, since entries keep it. Null while the header is read. */
+  #body: Uint8Array | null = null;
+  /** How much of the header or body has arrived. */
+  #filledBytes = 0;
 
   constructor(crc32c: Crc32c, bytesMax: number) {
     this.#crc32c = crc32c;
@@ -288,58 +283,45 @@ export class FrameReader {
   }
 
   /**
+   * @param chunk borrowed until the last frame is taken
    * @returns the frames that `chunk` completes
    * @throws DecodeError when the stream is malformed; the reader cannot be used after that
    */
   *push(chunk: Uint8Array): Generator<Frame> {
-    this.#chunks.push(plain(chunk));
-    this.#bufferedBytes += chunk.length;
-    while (this.#bufferedBytes >= this.#neededBytes) {
-      // Chunks are joined only when a frame is complete, so a large frame is copied once.
-      const joined = this.#join();
-      const bodyBytes = this.#lengthOf(joined);
-      const end = FRAME_HEADER_BYTES + bodyBytes;
-      if (joined.length < end) {
-        this.#neededBytes = end;
-        continue;
+    for (let at = 0; ; ) {
+      const part = this.#body ?? this.#header;
+      const count = Math.min(part.length - this.#filledBytes, chunk.length - at);
+      part.set(new Uint8Array(chunk.buffer, chunk.byteOffset + at, count), this.#filledBytes);
+      at += count;
+      this.#filledBytes += count;
+      if (this.#filledBytes < part.length) return;
+      this.#filledBytes = 0;
+      if (this.#body === null) this.#body = new Uint8Array(this.#bodyBytes());
+      else {
+        this.#body = null;
+        yield this.#decode(part);
+        if (at === chunk.length) return;
       }
-      this.#neededBytes = FRAME_HEADER_BYTES;
-      this.#chunks = joined.length > end ? [joined.subarray(end)] : [];
-      this.#bufferedBytes = joined.length - end;
-      yield this.#decode(joined.subarray(0, end));
     }
   }
 
-  #join(): Uint8Array {
-    const [only] = this.#chunks;
-    const joined = this.#chunks.length === 1 && only ? only : plain(Buffer.concat(this.#chunks));
-    this.#chunks = [joined];
-    return joined;
-  }
-
-  #lengthOf(bytes: Uint8Array): number {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const bodyBytes = view.getUint32(0, true);
+  #bodyBytes(): number {
+    const bodyBytes = this.#header.readUInt32LE(0);
     if (bodyBytes + FRAME_HEADER_BYTES > this.#bytesMax)
       throw new DecodeError(`A frame claims ${bodyBytes} B; ${this.#bytesMax} B are the most`);
     return bodyBytes;
   }
 
-  #decode(bytes: Uint8Array): Frame {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const body = bytes.subarray(FRAME_HEADER_BYTES);
-    const crc = this.#crc32c(body, this.#crc32c(bytes.subarray(0, 16)));
-    if (view.getUint32(16, true) !== crc)
+  #decode(body: Uint8Array): Frame {
+    const header = this.#header;
+    if (header.readUInt32LE(16) !== this.#crc32c(body, this.#crc32c(this.#covered)))
       throw new DecodeError("The CRC-32C of a frame does not match");
-    if (view.getUint8(5) !== FRAME_VERSION || view.getUint16(6, true) !== 0)
-      throw new DecodeError(`A frame has version ${view.getUint8(5)}`);
+    const kind = header.readUInt32LE(4);
+    if (kind >>> 8 !== FRAME_VERSION)
+      throw new DecodeError(`A frame has version ${(kind >>> 8) & 0xff}`);
     this.#sequence += 1;
-    if (view.getBigUint64(8, true) !== BigInt(this.#sequence))
+    if (header.readUInt32LE(8) + header.readUInt32LE(12) * 2 ** 32 !== this.#sequence)
       throw new DecodeError(`Frame ${this.#sequence} has another sequence number`);
-    const type = view.getUint8(4);
-    // Entries stay in memory, so they get one copy of their own and do not keep the socket's
-    // chunks.
-    const isShared = bytes.length < bytes.buffer.byteLength;
-    return frameOf(type, type === FRAME_TYPES.message && isShared ? body.slice() : body);
+    return frameOf(kind & 0xff, body);
   }
 }

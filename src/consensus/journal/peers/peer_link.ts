@@ -137,12 +137,7 @@ export class PeerLink {
     this.#write(socket, { kind: "message", message });
   }
 
-  /** Frames of one turn are sent in one packet, if they fit. */
   #write(socket: Socket, frame: Frame): void {
-    if (socket.writableCorked === 0) {
-      socket.cork();
-      process.nextTick(() => socket.uncork());
-    }
     this.#sequence += 1;
     const { appends, crc32c } = this.#options;
     const bytes =

@@ -10,6 +10,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { InvariantError } from "../../../base/common/invariant.ts";
+import { readSocket } from "../../../base/world/node_internals.ts";
 import type { World } from "../../../base/world/ports.ts";
 import { Door, type ServerTls, standingOf } from "../../../network/tls/door.ts";
 import { NOBODY } from "../../raft/membership.ts";
@@ -60,6 +61,8 @@ const STRANGER = {
   refused: "It speaks without TLS, which alluxio.network.tls.enabled requires",
   encrypted: "It has no certificate of this cluster's CA",
 };
+/** All connections read into this. Its bytes are consumed before the next read. */
+const INCOMING = Buffer.allocUnsafeSlow(256 * 1024);
 /** Id for any master at an address. */
 const ANYBODY = 0n as MemberId; // no hash gives 0
 
@@ -288,17 +291,17 @@ export class RaftTransport implements PeerTransport {
 
   // — connections from peers —
 
-  #accept(socket: Socket): void {
-    const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+  #accept(accepted: Socket): void {
+    const remote = `${accepted.remoteAddress}:${accepted.remotePort}`;
     if (this.#isClosed) {
-      socket.destroy();
+      accepted.destroy();
       return;
     }
-    const standing = standingOf(socket);
+    const standing = standingOf(accepted);
     if (standing === "refused" || standing === "encrypted") {
       this.#complain(remote, STRANGER[standing]);
-      socket.on("error", () => {});
-      socket.destroy();
+      accepted.on("error", () => {});
+      accepted.destroy();
       return;
     }
     const [oldest] = this.#strangers;
@@ -306,6 +309,9 @@ export class RaftTransport implements PeerTransport {
       this.#strangers.delete(oldest);
       oldest.destroy();
     }
+    // Bytes that were read to find out whether the connection is encrypted.
+    const early = accepted.readableLength > 0 ? (accepted.read() as Buffer) : null;
+    const socket = readSocket(accepted, { buffer: INCOMING, onRead: (chunk) => read(chunk) });
     this.#sockets.add(socket);
     this.#strangers.add(socket);
     const reader = new FrameReader(this.#crc32c, HELLO_BYTES_MAX);
@@ -323,7 +329,7 @@ export class RaftTransport implements PeerTransport {
       this.#complain(remote, messageOf(error));
       socket.destroy();
     };
-    socket.on("data", (chunk) => {
+    const read = (chunk: Uint8Array) => {
       try {
         for (const frame of reader.push(chunk)) {
           if (socket.destroyed || socket.writableEnded) return;
@@ -337,7 +343,7 @@ export class RaftTransport implements PeerTransport {
       } catch (error) {
         fail(error);
       }
-    });
+    };
     // "close" follows and does what is needed.
     socket.on("error", () => {});
     socket.on("close", () => {
@@ -345,6 +351,7 @@ export class RaftTransport implements PeerTransport {
       this.#sockets.delete(socket);
       this.#onInboundClosed(inbound);
     });
+    if (early !== null) read(early);
   }
 
   #onHello(inbound: Inbound, { greeting: said, purpose, protocolVersion, to }: Hello): boolean {
@@ -363,6 +370,7 @@ export class RaftTransport implements PeerTransport {
     }
     inbound.purpose = purpose;
     inbound.from = greeting.id;
+    inbound.to = own.id;
     if (purpose === "checkpoint") {
       inbound.socket.setTimeout(CHECKPOINT_IDLE_MS, () => inbound.socket.destroy());
       return true;
@@ -442,7 +450,7 @@ export class RaftTransport implements PeerTransport {
     if (frame.kind === "ping") inbound.send({ kind: "pong" });
     else if (frame.kind === "message") {
       const { from, to } = frame.message;
-      if (from !== inbound.from || to !== this.#options.greeting(null).id)
+      if (from !== inbound.from || to !== inbound.to)
         throw new Error("A message bears another member's name");
       inbound.deliver(() => this.#handlers.onMessage(frame.message));
     } else throw new Error(`A ${frame.kind} came out of turn`);
@@ -527,6 +535,7 @@ class Inbound {
   /** Null until the peer is let in. */
   purpose: Hello["purpose"] | null = null;
   from: MemberId | null = null;
+  to: MemberId | null = null;
   peer: Peer | null = null;
   isFetching = false;
   heardMs = 0;
