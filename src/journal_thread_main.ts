@@ -3,10 +3,15 @@
  * and the thread that it starts for its disk (src/consensus/journal/log/disk_thread.ts).
  * @module
  */
-import { parentPort, workerData } from "node:worker_threads";
-import { invariant } from "./base/common/invariant.ts";
+import { workerData } from "node:worker_threads";
 import { compileJournalKernel, openKernels } from "./base/kernels/load.ts";
+import { probedFeatures } from "./base/world/node_internals.ts";
 import { nodeWorld } from "./base/world/node_world.ts";
+import {
+  type Flat,
+  flattenFromThread,
+  receiveToThread,
+} from "./consensus/journal/api/flat_messages.ts";
 import type { FromThread, ToThread } from "./consensus/journal/api/journal_protocol.ts";
 import { Wire } from "./consensus/journal/api/thread_wire.ts";
 import { WasmCodec } from "./consensus/journal/codec/wasm_codec.ts";
@@ -29,9 +34,8 @@ const started = workerData as ThreadWorkerData | DiskData;
 if ("disk" in started) serveDisk(started.disk);
 else runJournal(started);
 
-function runJournal({ kernelFlavour, tls }: ThreadWorkerData): void {
-  const port = parentPort;
-  invariant(port !== null, "this script runs in a worker thread");
+function runJournal({ port, kernelFlavour, tls, probedFeatures: probed }: ThreadWorkerData): void {
+  for (const [feature, works] of probed) probedFeatures.set(feature, works);
   const kernels = openKernels({ flavour: kernelFlavour, arenaBytes: ARENA_BYTES });
   const crc32c = (bytes: Uint8Array, seed?: number) => kernels.crc32c(bytes, seed);
   const world = nodeWorld();
@@ -44,9 +48,8 @@ function runJournal({ kernelFlavour, tls }: ThreadWorkerData): void {
   const writer = new DiskWriter(disk, world);
   const wakefulness = new Wakefulness(world);
   const wire = new Wire<FromThread>({
-    timers: world.timers,
     post(messages) {
-      port.postMessage(messages);
+      port.postMessage(flattenFromThread(messages));
       if (writer.isAlone && messages.some(({ kind }) => kind === "committedOwn"))
         wakefulness.prolong();
     },
@@ -67,7 +70,6 @@ function runJournal({ kernelFlavour, tls }: ThreadWorkerData): void {
       port.close();
     },
   });
-  port.on("message", (messages: readonly ToThread[]) => {
-    for (const message of messages) core.receive(message);
-  });
+  const receive = (message: ToThread) => core.receive(message);
+  port.on("message", (flat: Flat<ToThread>) => receiveToThread(flat, receive));
 }

@@ -130,6 +130,31 @@ test("ReplicatedJournal applies known committed entries after a restart, without
   await cluster.stop();
 });
 
+test("a standby lets small entries wait, but not many bytes, nor when it has no leader", async () => {
+  const cluster = await Cluster.make(2);
+  const world = nodeWorld();
+  const after = (delayMs: number, act: () => void) =>
+    world.timers.after(delayMs, delayMs < 250 ? act : () => {});
+  const neverDue = { ...world, timers: { ...world.timers, after } };
+  await Promise.all(
+    cluster.nodes.map((node) => cluster.start(node, inProcess({ crc32c, world: neverDue }))),
+  );
+  const large = "x".repeat(32 * 1024);
+  await cluster.propose(large);
+  await cluster.settled([large]);
+  await cluster.propose("small");
+  const leader = await cluster.leader();
+  const [standby] = rest(cluster, leader);
+  assert.ok(standby);
+  const index = leader.machine.position().index;
+  const knowsOfIt = () => (standby.journal?.status().commitIndex ?? 0) >= index || undefined;
+  await until("the standby knows of the commit", knowsOfIt);
+  assert.deepEqual(standby.machine.words(), [large]);
+  await cluster.kill(leader);
+  await cluster.settled(["small"]);
+  await cluster.stop();
+});
+
 test("ReplicatedJournal hands over on request and when it closes", async () => {
   const cluster = await Cluster.started(3);
   const leader = await cluster.leader();

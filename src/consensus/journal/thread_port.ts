@@ -3,10 +3,17 @@
  * (tests, and where there is no bundle for a thread).
  * @module
  */
-import { Worker } from "node:worker_threads";
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  Worker,
+} from "node:worker_threads";
 import { EXIT, messageOf } from "../../base/common/errors.ts";
+import { type NodeFeature, probedFeatures } from "../../base/world/node_internals.ts";
 import { nodeWorld } from "../../base/world/node_world.ts";
 import type { Timers, World } from "../../base/world/ports.ts";
+import { type Flat, flattenToThread, receiveFromThread } from "./api/flat_messages.ts";
 import type { ConnectThread, FromThread, ToThread } from "./api/journal_protocol.ts";
 import type { CreateTransport } from "./api/peer_transport.ts";
 import { Wire } from "./api/thread_wire.ts";
@@ -15,31 +22,38 @@ import type { Crc32c } from "./log/record.ts";
 import { type PeerTls, tcpTransport } from "./peers/raft_transport.ts";
 import { JournalCore } from "./thread/journal_thread.ts";
 
-/** The worker data of the thread. */
-export type ThreadWorkerData = {
+export type ThreadSettings = {
   readonly kernelFlavour: "wasm" | "js";
   /** Left out: connections between masters are not encrypted. */
   readonly tls?: PeerTls;
+};
+
+/** The worker data of the thread. */
+export type ThreadWorkerData = ThreadSettings & {
+  /** Cheaper for each message than the worker's own port. */
+  readonly port: MessagePort;
+  readonly probedFeatures: ReadonlyMap<NodeFeature, boolean>;
 };
 
 /**
  * Runs the journal in a worker thread.
  * @param scriptUrl the bundle of src/journal_thread_main.ts
  */
-export function workerThread(scriptUrl: URL, workerData: ThreadWorkerData): ConnectThread {
+export function workerThread(scriptUrl: URL, settings: ThreadSettings): ConnectThread {
   return (onMessage) => {
-    const worker = new Worker(scriptUrl, { workerData, name: "journal" });
+    const { port1: port, port2 } = new MessageChannel();
+    const workerData: ThreadWorkerData = { ...settings, port: port2, probedFeatures };
+    const worker = new Worker(scriptUrl, { workerData, transferList: [port2], name: "journal" });
     let isEnding = false;
+    const receive = (message: FromThread) => {
+      if (message.kind === "closed") isEnding = true;
+      onMessage(message);
+    };
     // Only our own script posts messages here.
-    worker.on("message", (messages: readonly FromThread[]) => {
-      for (const message of messages) {
-        if (message.kind === "closed") isEnding = true;
-        onMessage(message);
-      }
-    });
+    port.on("message", (flat: Flat<FromThread>) => receiveFromThread(flat, receive));
     const wire = new Wire<ToThread>({
       timers: nodeWorld().timers,
-      post: (messages) => worker.postMessage(messages),
+      post: (messages) => port.postMessage(flattenToThread(messages)),
       // "applied" may wait, because several deliveries are sent ahead.
       mayWait: ({ kind }) => kind === "applied",
     });
@@ -57,6 +71,9 @@ export function workerThread(scriptUrl: URL, workerData: ThreadWorkerData): Conn
       });
     });
     worker.on("exit", (code) => {
+      // The thread's last messages may still wait.
+      for (let last = receiveMessageOnPort(port); last; last = receiveMessageOnPort(port))
+        receiveFromThread(last.message as Flat<FromThread>, receive);
       if (isEnding) return;
       onMessage({
         kind: "event",

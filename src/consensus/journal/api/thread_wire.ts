@@ -10,7 +10,8 @@ import type { Timer, Timers } from "../../../base/world/ports.ts";
 const PATIENCE_MS = 10;
 
 export type WireOptions<M> = {
-  readonly timers: Timers;
+  /** Left out: a message that may wait does so without a limit. */
+  readonly timers?: Timers;
   /** Sends the gathered messages, in order. */
   readonly post: (messages: readonly M[]) => void;
   /** Whether a message may wait for the next one. */
@@ -31,7 +32,7 @@ export class Wire<M> {
     this.#messages.push(message);
     if (this.#isFlushDue) return;
     const { timers, mayWait } = this.#options;
-    if (mayWait(message)) this.#patience ??= timers.after(PATIENCE_MS, () => this.flush());
+    if (mayWait(message)) this.#patience ??= timers?.after(PATIENCE_MS, () => this.flush()) ?? null;
     else {
       this.#isFlushDue = true;
       queueMicrotask(() => this.flush());

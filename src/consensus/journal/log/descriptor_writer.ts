@@ -4,11 +4,17 @@
  */
 import type { HardState } from "../../raft/messages.ts";
 import type { WritePart } from "./file_system.ts";
-import type { BatchDescriptor, Crc32c, SegmentIdentity } from "./record.ts";
+import {
+  type BatchDescriptor,
+  type Crc32c,
+  type SegmentIdentity,
+  WAL_PAGE_BYTES,
+} from "./record.ts";
 import { descriptorPart } from "./segment_file.ts";
 
 export class DescriptorWriter {
   readonly #crc32c: Crc32c;
+  readonly #page = new Uint8Array(WAL_PAGE_BYTES);
   #slot: number;
   #waiting: Omit<BatchDescriptor, "hardState"> | null = null;
 
@@ -28,7 +34,8 @@ export class DescriptorWriter {
   }
 
   /**
-   * Returns the descriptor's page, to write together with the next batch.
+   * Returns the descriptor's page, to write together with the next batch. It is valid until the
+   * next call.
    * @param hardState the current one. The batch that holds it may not be durable yet, which makes
    * no vote less binding
    * @returns null when there is nothing to write
@@ -38,7 +45,8 @@ export class DescriptorWriter {
     this.#waiting = null;
     // A newer segment proves what an older one holds.
     if (waiting === null || waiting.sequence !== identity.sequence) return null;
-    return descriptorPart(identity, this.#slot++, { hardState, ...waiting }, this.#crc32c);
+    const descriptor = { hardState, ...waiting };
+    return descriptorPart(identity, this.#slot++, descriptor, this.#crc32c, this.#page);
   }
 
   /**

@@ -3,10 +3,11 @@ import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { BATCH_BYTES_MAX } from "../../../base/common/limits.ts";
-import { DiskThread } from "./disk_thread.ts";
+import { DiskThread, type DiskWorkerData } from "./disk_thread.ts";
 import { nodeFileSystem, SyncError, writeDurably } from "./file_system.ts";
 import { isNoSpace } from "./wal_failure.ts";
 
@@ -84,8 +85,48 @@ for (const [what, script] of [
     await assert.rejects(disk.write(0, [part]), /The disk's thread is gone/);
   });
 
+/** A disk whose one job runs until the test counts it as done. */
+function steeredThread() {
+  const shared: DiskWorkerData[] = [];
+  const url = new URL("data:text/javascript,setInterval(() => {}, 1e6)");
+  const disk = new DiskThread(url, (memory) => void shared.push(memory));
+  const control = shared[0]?.control ?? assert.fail("no memory is shared");
+  /** @returns how many were woken */
+  const notify = () => Atomics.notify(control, 1);
+  const finish = () => {
+    Atomics.store(control, 4, 1500);
+    Atomics.add(control, 1, 1);
+    return notify();
+  };
+  return { disk, notify, finish };
+}
+
 test("DiskThread.write() ends only when the thread has counted the job", async () => {
-  const disk = faultyThread(`${WAIT} Atomics.notify(control, 1); Atomics.wait(control, 0, 1);`);
-  await assert.rejects(disk.write(0, []), /as many jobs/);
-  await assert.rejects(disk.write(0, []), /as many jobs/);
+  const { disk, notify, finish } = steeredThread();
+  const write = disk.write(0, []);
+  assert.equal(notify(), 1);
+  while (notify() === 0) await setImmediate();
+  assert.equal(await Promise.race([write, "pending"]), "pending");
+  finish();
+  assert.equal(await write, 1.5);
+});
+
+test("a write that nothing waits for wakes nobody, and ends once it is awaited", async () => {
+  const { disk, finish } = steeredThread();
+  disk.setAwaited(false);
+  const write = disk.write(0, []);
+  assert.equal(finish(), 0);
+  disk.setAwaited(true);
+  assert.equal(await write, 1.5);
+});
+
+test("a write that comes to be awaited while it runs wakes its caller", async () => {
+  const { disk, finish } = steeredThread();
+  disk.setAwaited(false);
+  const write = disk.write(0, []);
+  disk.setAwaited(true);
+  disk.setAwaited(true);
+  assert.equal(await Promise.race([write, "pending"]), "pending");
+  assert.equal(finish(), 1);
+  assert.equal(await write, 1.5);
 });

@@ -8,7 +8,7 @@
  * A thread that sees a change of `control` also sees all that was stored before it.
  * ```
  * control i32: 0 count of jobs asked for   1 count of jobs done   2 outcome of the last: 0 well, 1 a write, 2 fdatasync failed
- *              3 length of its failure
+ *              3 length of its failure   4 its duration in microseconds
  * job     f64: descriptor, count of parts, then of each: position, length, offset of its bytes, 1 if they lie in `encoded`
  * data     u8: bytes to be written; of a failure, its code and message as JSON
  * ```
@@ -31,6 +31,7 @@ const ASKED = 0;
 const DONE = 1;
 const OUTCOME = 2;
 const FAILURE_BYTES = 3;
+const TOOK_US = 4;
 const OUTCOMES = { well: 0, writeFailed: 1, syncFailed: 2 } as const;
 
 /** The worker data: memory that both threads share. */
@@ -41,12 +42,21 @@ export type DiskWorkerData = {
   readonly encoded: Uint8Array;
 };
 
+type Caller = {
+  readonly resolve: (tookMs: number) => void;
+  readonly reject: (error: Error) => void;
+  /** The count of jobs that were done before this one. */
+  readonly doneBefore: number;
+  isWatching: boolean;
+};
+
 export class DiskThread {
   readonly #shared: DiskWorkerData;
   readonly #worker: Worker;
-  #isBusy = false;
+  /** Who waits for the job; null without one. */
+  #caller: Caller | null = null;
+  #isAwaited = true;
   #failure: Error | null = null;
-  #onFailure: ((error: Error) => void) | null = null;
 
   /**
    * @param scriptUrl a script that calls {@link serveDisk} with its worker data
@@ -60,7 +70,7 @@ export class DiskThread {
   ) {
     const jobBytes = (2 + PART_FIELDS * PARTS_MAX) * Float64Array.BYTES_PER_ELEMENT;
     this.#shared = {
-      control: new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT)),
+      control: new Int32Array(new SharedArrayBuffer(5 * Int32Array.BYTES_PER_ELEMENT)),
       job: new Float64Array(new SharedArrayBuffer(jobBytes)),
       data: new Uint8Array(new SharedArrayBuffer(DATA_BYTES)),
       encoded,
@@ -74,7 +84,7 @@ export class DiskThread {
 
   #onGone(why: string): void {
     this.#failure ??= new Error(`The disk's thread is gone: ${why}`);
-    this.#onFailure?.(this.#failure);
+    this.#end(this.#failure);
   }
 
   /** True when the parts fit into the shared memory. */
@@ -86,21 +96,47 @@ export class DiskThread {
 
   /**
    * Writes the parts and syncs the file. The caller may reuse the bytes once this has settled.
+   * @returns the milliseconds that this took on the disk's thread
    * @throws SyncError when fdatasync failed
    */
-  write(descriptor: number, parts: readonly WritePart[]): Promise<void> {
-    invariant(!this.#isBusy, "one batch is written at a time");
-    this.#isBusy = true;
-    this.#worker.ref();
-    return this.#write(descriptor, parts).finally(() => {
-      this.#isBusy = false;
-      this.#worker.unref();
+  write(descriptor: number, parts: readonly WritePart[]): Promise<number> {
+    invariant(this.#caller === null, "one batch is written at a time");
+    return new Promise((resolve, reject) => {
+      if (this.#failure !== null) throw this.#failure;
+      const { control } = this.#shared;
+      const doneBefore = Atomics.load(control, DONE);
+      const isIdle = Atomics.load(control, ASKED) === doneBefore;
+      invariant(isIdle, "as many jobs are done as were asked for");
+      this.#describe(descriptor, parts);
+      this.#caller = { resolve, reject, doneBefore, isWatching: false };
+      this.#worker.ref();
+      if (this.#isAwaited) this.#watch();
+      Atomics.add(control, ASKED, 1);
+      Atomics.notify(control, ASKED);
     });
   }
 
-  async #write(descriptor: number, parts: readonly WritePart[]): Promise<void> {
-    if (this.#failure !== null) throw this.#failure;
-    const { control, job, data, encoded } = this.#shared;
+  setAwaited(isAwaited: boolean): void {
+    this.#isAwaited = isAwaited;
+    if (isAwaited) this.#watch();
+  }
+
+  #watch(): void {
+    const caller = this.#caller;
+    if (caller === null || caller.isWatching) return;
+    caller.isWatching = true;
+    this.#endWhenDone(caller.doneBefore);
+  }
+
+  #endWhenDone(doneBefore: number): void {
+    const done = Atomics.waitAsync(this.#shared.control, DONE, doneBefore);
+    // Looks again, since the notification may be a late one of the job before.
+    if (done.async) void done.value.then(() => this.#endWhenDone(doneBefore));
+    else this.#end(this.#outcome());
+  }
+
+  #describe(descriptor: number, parts: readonly WritePart[]): void {
+    const { job, data, encoded } = this.#shared;
     job[0] = descriptor;
     job[1] = parts.length;
     let offset = 0;
@@ -112,30 +148,26 @@ export class DiskThread {
       data.set(bytes, offset);
       offset += bytes.length;
     }
-    const before = Atomics.load(control, DONE);
-    invariant(Atomics.load(control, ASKED) === before, "as many jobs are done as were asked for");
-    const done = Atomics.waitAsync(control, DONE, before);
-    Atomics.add(control, ASKED, 1);
-    Atomics.notify(control, ASKED);
-    const gone = new Promise<never>((_, reject) => {
-      this.#onFailure = reject;
-    });
-    if (done.async) await Promise.race([done.value, gone]);
-    this.#onFailure = null;
-    const isDone = Atomics.load(control, DONE) === Atomics.load(control, ASKED);
-    invariant(isDone, "as many jobs are done as were asked for");
-    this.#check();
   }
 
-  #check(): void {
+  #end(error: Error | null): void {
+    const caller = this.#caller;
+    this.#caller = null;
+    this.#worker.unref();
+    if (error === null) caller?.resolve(Atomics.load(this.#shared.control, TOOK_US) / 1000);
+    else caller?.reject(error);
+  }
+
+  /** @returns the failure of the last job, if any */
+  #outcome(): Error | null {
     const { control, data } = this.#shared;
     const outcome = Atomics.load(control, OUTCOME);
-    if (outcome === OUTCOMES.well) return;
+    if (outcome === OUTCOMES.well) return null;
     const text = new TextDecoder().decode(data.slice(0, Atomics.load(control, FAILURE_BYTES)));
     // `tell` wrote it.
     const { code, message } = JSON.parse(text) as Failure;
     const error = Object.assign(new Error(message), { code });
-    throw outcome === OUTCOMES.syncFailed ? new SyncError(error) : error;
+    return outcome === OUTCOMES.syncFailed ? new SyncError(error) : error;
   }
 }
 
@@ -146,7 +178,9 @@ export function serveDisk(shared: DiskWorkerData): never {
   const { control } = shared;
   for (let done = 0; ; ) {
     while (Atomics.load(control, ASKED) === done) Atomics.wait(control, ASKED, done);
+    const beganMs = performance.now();
     Atomics.store(control, OUTCOME, doJob(shared));
+    Atomics.store(control, TOOK_US, Math.min(1000 * (performance.now() - beganMs), 2 ** 31 - 1));
     done = Atomics.add(control, DONE, 1) + 1;
     // Wraps to 32 bits, as the counters do.
     done |= 0;

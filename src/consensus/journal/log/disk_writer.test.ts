@@ -19,7 +19,7 @@ function idleThread() {
     takes: () => true,
     write: () => {
       thread.count += 1;
-      return Promise.resolve();
+      return Promise.resolve(undefined);
     },
   };
   return thread;

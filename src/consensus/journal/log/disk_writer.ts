@@ -13,7 +13,13 @@
 import { fdatasyncSync } from "node:fs";
 import type { World } from "../../../base/world/ports.ts";
 import { yieldToEvents } from "../../../base/world/waiting.ts";
-import { type DurableWriter, SyncError, type WritePart, writeFullySync } from "./file_system.ts";
+import {
+  type DiskMs,
+  type DurableWriter,
+  SyncError,
+  type WritePart,
+  writeFullySync,
+} from "./file_system.ts";
 
 /**
  * A write that takes this long counts as slow. So reads are held up that long at most once in
@@ -46,13 +52,17 @@ export class DiskWriter implements DurableWriter {
     this.#isAlone = isAlone;
   }
 
-  write(descriptor: number, parts: readonly WritePart[]): Promise<void> {
+  setAwaited(isAwaited: boolean): void {
+    this.#thread.setAwaited?.(isAwaited);
+  }
+
+  write(descriptor: number, parts: readonly WritePart[]): Promise<DiskMs> {
     if (this.isAlone) return this.#writeHere(descriptor, parts);
     if (this.#slowLeft > 0) this.#slowLeft -= 1;
     return this.#thread.write(descriptor, parts);
   }
 
-  async #writeHere(descriptor: number, parts: readonly WritePart[]): Promise<void> {
+  async #writeHere(descriptor: number, parts: readonly WritePart[]): Promise<undefined> {
     const { timers, clock } = this.#world;
     await yieldToEvents(timers);
     const beganMs = clock.monotonicMs();

@@ -57,8 +57,11 @@ export interface JournalFile {
   truncate(sizeBytes: number): Promise<void>;
   close(): void;
   /** As {@link writeDurably}. Present where it is cheaper than `write` and then `datasync`. */
-  writeDurably?(parts: readonly WritePart[]): Promise<void>;
+  writeDurably?(parts: readonly WritePart[]): Promise<DiskMs>;
 }
+
+/** How long the disk took, where that may be less than the call did. */
+export type DiskMs = number | undefined;
 
 export type WritePart = { readonly bytes: Uint8Array; readonly positionBytes: number };
 
@@ -73,7 +76,12 @@ export class SyncError extends Error {
 /** Writes and syncs in a thread of its own: see disk_thread.ts. */
 export interface DurableWriter {
   takes(parts: readonly WritePart[]): boolean;
-  write(descriptor: number, parts: readonly WritePart[]): Promise<void>;
+  write(descriptor: number, parts: readonly WritePart[]): Promise<DiskMs>;
+  /**
+   * Tells whether anything waits for the disk; at first it does. While nothing does, the end of a
+   * write need not wake the caller, and its promise may stay pending.
+   */
+  setAwaited?(isAwaited: boolean): void;
   /** Tells whether this master has no peers. Then the journal thread may write itself. */
   setAlone?(isAlone: boolean): void;
 }
@@ -110,7 +118,8 @@ export interface JournalFileSystem {
    * @throws RockpoolError UNAVAILABLE when a live process holds the lock
    */
   lockSync(path: string, options: FolderLockOptions): () => void;
-  /** See {@link DurableWriter}. */
+  /** For these two, see {@link DurableWriter}. */
+  setAwaited?(isAwaited: boolean): void;
   setAlone?(isAlone: boolean): void;
 }
 
@@ -134,7 +143,7 @@ class NodeJournalFile implements JournalFile {
     this.#writer = writer;
   }
 
-  writeDurably(parts: readonly WritePart[]): Promise<void> {
+  writeDurably(parts: readonly WritePart[]): Promise<DiskMs> {
     const writer = this.#writer;
     if (writer?.takes(parts)) return writer.write(this.#descriptor, parts);
     return writeThenSync(this, parts);
@@ -207,6 +216,7 @@ function replaceFileSync(path: string, bytes: Uint8Array): void {
 /** @param writer writes and syncs batches; null: libuv's pool does */
 export function nodeFileSystem(writer: DurableWriter | null = null): JournalFileSystem {
   return {
+    setAwaited: (isAwaited) => writer?.setAwaited?.(isAwaited),
     setAlone: (isAlone) => writer?.setAlone?.(isAlone),
     listSync: (folder) => readdirSync(folder).sort(),
     existsSync,
@@ -270,11 +280,11 @@ function progress(count: number): number {
  * storage. One call at a time.
  * @throws SyncError when fdatasync failed; or the error of a write
  */
-export function writeDurably(file: JournalFile, parts: readonly WritePart[]): Promise<void> {
+export function writeDurably(file: JournalFile, parts: readonly WritePart[]): Promise<DiskMs> {
   return file.writeDurably?.(parts) ?? writeThenSync(file, parts);
 }
 
-async function writeThenSync(file: JournalFile, parts: readonly WritePart[]): Promise<void> {
+async function writeThenSync(file: JournalFile, parts: readonly WritePart[]): Promise<undefined> {
   const results = await Promise.allSettled(
     parts.map(({ bytes, positionBytes }) => writeFully(file, bytes, positionBytes)),
   );

@@ -418,8 +418,11 @@ export type BatchDescriptor = {
 };
 
 /** Encodes one page. */
-export function encodeDescriptor(descriptor: BatchDescriptor, crc32c: Crc32c): Uint8Array {
-  const page = new Uint8Array(WAL_PAGE_BYTES);
+export function encodeDescriptor(
+  descriptor: BatchDescriptor,
+  crc32c: Crc32c,
+  page: Uint8Array = new Uint8Array(WAL_PAGE_BYTES),
+): Uint8Array {
   const view = viewOf(page);
   view.setUint32(0, DESCRIPTOR_MAGIC, true);
   view.setUint32(4, FORMAT_VERSION, true);

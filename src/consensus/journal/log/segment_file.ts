@@ -32,7 +32,13 @@ import { type SegmentBytes, WINDOW_BYTES } from "./segment_window.ts";
 
 export const SEGMENT_BYTES = 64 * 1024 * 1024;
 const DESCRIPTORS_MAX = 240;
-const ZEROS_BYTES = 1024 * 1024;
+/**
+ * Linux caches a file in folios as large as the writes that made it, and ext4 walks all blocks of a
+ * folio for each write into it. So zeros are written in small pieces.
+ */
+const ZEROS_BYTES = 64 * 1024;
+/** The log's own fdatasync never waits for more zeros than these. */
+const UNSYNCED_BYTES_MAX = 1024 * 1024;
 const SEGMENT_NAME = /^wal-(\d{16})$/;
 const UNFINISHED_NAME = /^wal-\d{16}\.preparing$/;
 
@@ -79,9 +85,9 @@ export async function prepareSegment(
   try {
     const zeros = new Uint8Array(Math.min(ZEROS_BYTES, segmentBytes));
     for (let at = 0; at < segmentBytes; at += zeros.length) {
-      await writeFully(file, zeros.subarray(0, Math.min(zeros.length, segmentBytes - at)), at);
-      // In small steps, so that the log's own fdatasync never waits for 64 MiB of zeros.
-      await file.datasync();
+      const end = Math.min(at + zeros.length, segmentBytes);
+      await writeFully(file, zeros.subarray(0, end - at), at);
+      if (end % UNSYNCED_BYTES_MAX === 0 || end === segmentBytes) await file.datasync();
     }
     await fileSystem.rename(unfinished, path);
     isNamed = true;
@@ -109,16 +115,18 @@ export async function writeIdentity(
 /**
  * @param slot a rising number. Slots are used in turn, so a torn write never destroys the only
  * descriptor
+ * @param page zeros, or an earlier descriptor
  */
 export function descriptorPart(
   identity: SegmentIdentity,
   slot: number,
   descriptor: BatchDescriptor,
   crc32c: Crc32c,
+  page?: Uint8Array,
 ): WritePart {
   const slots = (identity.dataOffset - DESCRIPTORS_OFFSET) / WAL_PAGE_BYTES;
   const positionBytes = DESCRIPTORS_OFFSET + (slot % slots) * WAL_PAGE_BYTES;
-  return { bytes: encodeDescriptor(descriptor, crc32c), positionBytes };
+  return { bytes: encodeDescriptor(descriptor, crc32c, page), positionBytes };
 }
 
 /** The first valid copy of the identity; null when there is none. */

@@ -35,7 +35,13 @@ import { ScriptBatchCodec } from "./batch_codec.ts";
 import type { ConfigEntries } from "./config_entries.ts";
 import { DescriptorWriter } from "./descriptor_writer.ts";
 import { type EntryIndex, placeOf, splitPlace } from "./entry_index.ts";
-import { type JournalFile, SyncError, type WritePart, writeDurably } from "./file_system.ts";
+import {
+  type DiskMs,
+  type JournalFile,
+  SyncError,
+  type WritePart,
+  writeDurably,
+} from "./file_system.ts";
 import { OldEntries } from "./old_entries.ts";
 import { batchBytes, type SegmentIdentity } from "./record.ts";
 import { Scrubber } from "./scrubber.ts";
@@ -87,6 +93,8 @@ export class Wal implements RaftStorage {
   #finished = 0;
   #state: "open" | "closing" | "failed" = "open";
   #idleTimer: Timer | null = null;
+  /** When the last write ended. */
+  #writtenMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: WalOptions, recovered: RecoveredWal, marks: MarkFile) {
     const { index, tail, segments, end } = recovered;
@@ -225,6 +233,12 @@ export class Wal implements RaftStorage {
     this.#kick();
   }
 
+  /** Raises the commit index, which causes no write of its own. */
+  noteCommit(commitIndex: LogIndex): void {
+    const { term, vote } = this.#hardState;
+    if (this.#state === "open") this.#hardState = { term, vote, commitIndex };
+  }
+
   /** Writes a batch even if nothing has changed. Resolves when it is durable. */
   writeState(): Promise<void> {
     return new Promise((done) => {
@@ -270,13 +284,17 @@ export class Wal implements RaftStorage {
     }
   }
 
-  #armIdle(): void {
+  /** Batches leave the timer running, which is cheaper than setting it anew for each. */
+  #armIdle(delayMs = IDLE_MS): void {
     if (!this.#descriptor.isWaiting || this.#idleTimer !== null) return;
-    this.#idleTimer = this.#options.timers.after(IDLE_MS, () => {
+    const { timers, clock } = this.#options;
+    const finished = this.#finished;
+    this.#idleTimer = timers.after(delayMs, () => {
       this.#idleTimer = null;
       // A reset may be about to close the segment's file.
       if (this.#running !== null || this.#isResetting || this.#state !== "open") return;
-      void this.#launch(this.#flushDescriptor());
+      if (this.#finished === finished) void this.#launch(this.#flushDescriptor());
+      else this.#armIdle(Math.max(0, this.#writtenMs + IDLE_MS - clock.monotonicMs()));
     });
   }
 
@@ -298,8 +316,6 @@ export class Wal implements RaftStorage {
   }
 
   async #writeBatch(batch: Batch): Promise<void> {
-    this.#idleTimer?.cancel(); // the batch takes the descriptor along
-    this.#idleTimer = null;
     const sizeBytes = batchBytes(batch.recordsBytes);
     let segment = this.#current;
     if (segment === null || segment.offsetBytes + sizeBytes > segment.identity.segmentBytes)
@@ -361,14 +377,16 @@ export class Wal implements RaftStorage {
   async #writeDurably({ file, identity }: Segment, parts: readonly WritePart[]): Promise<void> {
     const { clock } = this.#options;
     const begunMs = clock.monotonicMs();
+    let diskMs: DiskMs;
     try {
-      await writeDurably(file, parts);
+      diskMs = await writeDurably(file, parts);
     } catch (error) {
       const path = this.#segments.pathOf(identity.sequence);
       if (error instanceof SyncError) throw fatalFailure(path, "fdatasync", error.cause);
       throw writeFailure(error, path);
     }
-    this.flushTimes.record(clock.monotonicMs() - begunMs);
+    this.#writtenMs = clock.monotonicMs();
+    this.flushTimes.record(diskMs ?? this.#writtenMs - begunMs);
     this.#finished += 1;
   }
 

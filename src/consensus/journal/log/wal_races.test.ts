@@ -32,6 +32,28 @@ function heldTimers() {
   return { waiting, timers };
 }
 
+test("a descriptor is written alone after a pause, and not while batches follow", async () => {
+  const fileSystem = new MemoryFileSystem();
+  const { waiting, timers } = heldTimers();
+  const { wal } = await open(fileSystem, { timers, scrubIntervalMs: 0 });
+  const writesWhenTimeIsUp = () => {
+    const acts = [...waiting];
+    waiting.clear();
+    for (const act of acts) act();
+    return wal.progress !== null;
+  };
+  await append(wal, [entry(1)], state(1));
+  await append(wal, [entry(2)], state(1));
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(writesWhenTimeIsUp(), false);
+  wal.noteCommit(2);
+  assert.equal(writesWhenTimeIsUp(), true);
+  await wal.abandon();
+  const again = await open(fileSystem);
+  assert.equal(again.wal.hardState.commitIndex, 2);
+  await again.wal.close();
+});
+
 test("resetTo() does not collide with the idle log's write to the old segment", async () => {
   const fileSystem = new MemoryFileSystem();
   const { waiting, timers } = heldTimers();

@@ -32,6 +32,8 @@ export type Session = {
   inForce: InForce;
   /** Tells the disk whether this master has peers (disk_writer.ts). */
   readonly tellDisk: (membership: Membership) => void;
+  /** Tells the disk whether anything waits for it (file_system.ts). */
+  readonly awaitDisk: (isAwaited: boolean) => void;
 };
 
 export type SessionOptions = {
@@ -150,7 +152,8 @@ function joined(options: SessionOptions, wal: Wal, raft: Raft): Session {
   const tellDisk = ({ addresses }: Membership) =>
     options.fileSystem.setAlone?.(addresses.size === 1 && addresses.has(identity.memberId));
   tellDisk(inForce.membership);
-  const session = { raft, wal, transport, gate, inForce, tellDisk };
+  const awaitDisk = (isAwaited: boolean) => options.fileSystem.setAwaited?.(isAwaited);
+  const session = { raft, wal, transport, gate, inForce, tellDisk, awaitDisk };
   late.session = session;
   return session;
 }

@@ -16,6 +16,7 @@ import type { LogIndex, MemberId } from "../../../base/common/ids.ts";
 import { Timer as Stopwatch } from "../../../base/telemetry/timer.ts";
 import type { Timer, World } from "../../../base/world/ports.ts";
 import type {
+  Entry,
   MembershipAt,
   Ready,
   Snapshot,
@@ -50,10 +51,11 @@ import { Ticker } from "./ticker.ts";
 const LAG_SAMPLES = 256;
 const STATUS_INTERVAL_MS = 100;
 /**
- * A standby applies entries this often, since a transaction costs as much as several entries. When
- * it begins to lead, it applies the rest at once.
+ * A standby applies entries this often, and after each so many bytes, since a transaction
+ * costs as much as several entries. When it loses its leader, it applies the rest at once.
  */
-const STANDBY_DELIVERY_MS = 50;
+const STANDBY_DELIVERY_MS = 250;
+const STANDBY_BACKLOG_BYTES = 32 * 1024;
 /** Time that a removed master has to tell its callers; a removed leader also hands over in it. */
 const EXPELLED_AFTER_MS = 500;
 /** Delay after a failed fetch of a checkpoint. The next one continues from the same place. */
@@ -99,6 +101,10 @@ export class RaftLoop {
   /** Delays of the newest alarms: how long this thread was blocked. */
   readonly #lags = new Stopwatch(LAG_SAMPLES);
   #isDeliveryDue = false;
+  /** A standby does not let entries up to here wait. */
+  #urgentIndex: LogIndex = 0;
+  /** Payloads of the entries after that one. */
+  #backlogBytes = 0;
   #statusMs = 0;
   #statusKey = "";
 
@@ -161,6 +167,7 @@ export class RaftLoop {
   async leave(): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#session.awaitDisk(true);
     this.#alarm?.timer.cancel();
     this.#onSoftState({ role: "follower", term: this.#softState.term, leader: null });
     await this.#session.transport.close();
@@ -191,6 +198,7 @@ export class RaftLoop {
    * DATA_LOSS comes from the core, which must not go on.
    */
   #guarded(act: () => void): void {
+    this.#session.awaitDisk(true);
     try {
       act();
     } catch (error) {
@@ -234,7 +242,10 @@ export class RaftLoop {
     if (ready.membership !== null) this.#onMembership(ready.membership);
     for (const message of ready.messages) transport.send(message);
     const { hardState, entries, messagesAfterPersist } = ready;
-    if (hardState !== null || entries.length > 0 || messagesAfterPersist.length > 0)
+    // A leader's own write matters only once a peer has answered, which wakes this thread anyway.
+    if (entries.length > 0 && ready.messages.some(({ kind }) => kind === "appendEntries"))
+      this.#session.awaitDisk(false);
+    if (ready.mustSync || messagesAfterPersist.length > 0)
       wal.append(hardState, entries, () => {
         if (this.#isOver) return;
         for (const message of messagesAfterPersist) transport.send(message);
@@ -242,6 +253,8 @@ export class RaftLoop {
         if (last !== undefined) raft.persisted({ index: last.index, term: last.term });
         this.#guarded(() => this.#pump());
       });
+    else if (hardState !== null) wal.noteCommit(hardState.commitIndex);
+    for (const entry of entries) this.#countBacklog(entry);
     // The commit of a membership is written at once. A removed master may be needed to learn of it
     // after a restart.
     if (ready.mustSync && ready.membership !== null) void wal.writeState();
@@ -476,9 +489,20 @@ export class RaftLoop {
 
   // — the state —
 
+  #countBacklog({ index, payload }: Entry): void {
+    this.#backlogBytes += payload.length;
+    if (this.#backlogBytes < STANDBY_BACKLOG_BYTES) return;
+    this.#backlogBytes = 0;
+    this.#urgentIndex = index;
+  }
+
   #deliver(): void {
-    if (this.#softState.role === "leader") this.#deliverNow();
-    else if (!this.#isDeliveryDue && this.#committed > this.#options.delivery.deliveredIndex) {
+    const { deliveredIndex } = this.#options.delivery;
+    if (this.#committed <= deliveredIndex) return;
+    const { role, leader } = this.#softState;
+    const isStandingBy = role === "follower" && leader !== null;
+    if (!isStandingBy || deliveredIndex < this.#urgentIndex) this.#deliverNow();
+    else if (!this.#isDeliveryDue) {
       this.#isDeliveryDue = true;
       this.#world.timers.after(STANDBY_DELIVERY_MS, () => {
         this.#isDeliveryDue = false;
