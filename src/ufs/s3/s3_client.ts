@@ -62,6 +62,7 @@ import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { StoreFeature } from "./s3_mode.ts";
 import type { Found } from "./s3_operations.ts";
 import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
+import { listByProxy } from "./s3_proxied_listings.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
@@ -602,10 +603,12 @@ export class S3Bucket {
     for (;;) {
       const page: Listed = await this.#call(
         `list ${this.#at(prefix)}`,
-        async ({ sdk, client, reads }) => {
+        async ({ sdk, client, reads, templates }) => {
           if (marker !== null)
             return client.send(new sdk.ListObjectsCommand({ ...asked, Marker: marker }));
           const input = { ...asked, StartAfter: after || undefined, ContinuationToken: token };
+          if (reads !== null && templates.isProxied)
+            return listByProxy(client, new sdk.ListObjectsV2Command(input));
           return (await reads?.list(input)) ?? client.send(new sdk.ListObjectsV2Command(input));
         },
       );
@@ -633,16 +636,16 @@ export class S3Bucket {
     }
   }
 
-  /** The digest that the first page of `list` would have, if that can be told without parsing. */
+  /** The digest that the first page of `list` would have, if that can be told cheaply. */
   pageDigest(prefix: string, after: string): Promise<string | null> {
     const input = {
       ...this.#listing(prefix, LISTED_AT_ONCE, false),
       StartAfter: after || undefined,
     };
-    return this.#call(
-      `list ${this.#at(prefix)}`,
-      async ({ reads }) => (await reads?.pageDigest(input)) ?? null,
-    );
+    return this.#call(`list ${this.#at(prefix)}`, async ({ sdk, client, reads, templates }) => {
+      if (!templates.isProxied) return reads?.pageDigest(input) ?? null;
+      return (await listByProxy(client, new sdk.ListObjectsV2Command(input))).digest ?? null;
+    });
   }
 
   #listing(prefix: string, atOnce: number, isFlat: boolean) {

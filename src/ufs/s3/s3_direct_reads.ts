@@ -9,7 +9,7 @@
 import type { ListObjectsV2CommandInput, S3Client } from "@aws-sdk/client-s3";
 import type { ResponseHead } from "../http_answers.ts";
 import { bare, type Listed, queryOf } from "./s3_listing.ts";
-import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
+import { rowsDigestOf, scanListing } from "./s3_listing_xml.ts";
 import { type OnModeChange, StoreFeature } from "./s3_mode.ts";
 import type { ResultOf, ValuesOf } from "./s3_operations.ts";
 import type { Pin, PlacedRange } from "./s3_pinned_read.ts";
@@ -82,11 +82,9 @@ export class DirectReads {
 
   async list(input: ListObjectsV2CommandInput): Promise<Listed | null> {
     const xml = this.#lists ? await this.#read("list", [queryOf(input)]) : null;
-    const listed = xml && parseListing(xml.toString());
+    const listed = xml && scanListing(xml, input);
     if (xml !== null && listed === null) this.#template = null;
-    // Only the pages of a single directory are compared.
-    if (xml === null || listed === null || input.Delimiter === undefined) return listed;
-    return Object.assign(listed, { digest: rowsDigestOf(xml) });
+    return listed;
   }
 
   async pageDigest(input: ListObjectsV2CommandInput): Promise<string | null> {

@@ -77,6 +77,13 @@ export function parseListing(text: string): Listed | null {
   };
 }
 
+/** As `parseListing`. Only the pages of a single directory are compared, and get a digest. */
+export function scanListing(xml: Buffer, asked: { readonly Delimiter?: string | undefined }) {
+  const listed = parseListing(xml.toString());
+  if (listed === null || asked.Delimiter === undefined) return listed;
+  return Object.assign(listed, { digest: rowsDigestOf(xml) });
+}
+
 /**
  * Equal for answers with the same rows, which are both truncated or both not. It leaves out the
  * tokens around the rows, which depend on how a page was requested.

@@ -32,6 +32,7 @@ export type Loaded = {
   readonly once: Client;
   /** Null where the store has a signer of its own. */
   readonly reads: DirectReads | null;
+  readonly templates: Templates;
   readonly parts: DirectParts;
   readonly changes: DirectChanges;
   readonly clock: StoreClock;
@@ -104,6 +105,7 @@ export async function load(options: S3Options): Promise<Loaded> {
     client,
     once,
     clock,
+    templates,
     reads: dialect?.sign ? null : new DirectReads(client, templates, ...listeners),
     parts: new DirectParts(client, templates, ...listeners),
     // A dialect has other conditions, so its requests teach nothing.

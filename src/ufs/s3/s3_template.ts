@@ -53,6 +53,8 @@ export function onAccepted(
 }
 
 export class Templates {
+  /** Whether the latest request that was to become a template went through a proxy. */
+  isProxied = false;
   readonly #config: S3Client["config"];
   readonly #observers: Observers;
   /** By origin. They outlast templates. */
@@ -71,6 +73,7 @@ export class Templates {
     if ((authorization !== undefined && region === null) || !sent.path.endsWith(`/${suffix}`))
       return null;
     const connections = this.#connectionsFor(sent);
+    this.isProxied = connections === null;
     if (connections === null) return null;
     const { ranges, parts, origin, thread } = connections;
     const path = sent.path.slice(0, sent.path.length - suffix.length);
