@@ -108,7 +108,6 @@ async function buildDaemons() {
       main: "src/main.ts",
       journal_thread: "src/journal_thread_main.ts",
       data_thread: "src/data_thread_main.ts",
-      hash_thread: "src/hash_thread_main.ts",
     },
     outdir: "dist",
     metafile: true,

@@ -12,6 +12,7 @@ import { serveMainThread } from "./data_plane/thread_host.ts";
 import { PING } from "./data_plane/thread_protocol.ts";
 import { WRITE_ANSWER } from "./front_ends/fuse/kernel/device.ts";
 import { DEVICE_READS } from "./front_ends/fuse/kernel/device_reads.ts";
+import { HASHES } from "./front_ends/s3/checksums/thread_hashes.ts";
 import { CLIENT_CONNECTION } from "./network/rpc/client_connection.ts";
 import { SERVER_CONNECTIONS } from "./network/rpc/server_threads.ts";
 import { BUCKET_OPERATION } from "./ufs/s3/s3_operations.ts";
@@ -32,5 +33,6 @@ serveMainThread(
     BULK_CONNECTION,
     BUCKET_OPERATION,
     DEVICE_READS,
+    HASHES,
   ],
 );

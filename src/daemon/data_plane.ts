@@ -15,8 +15,11 @@ import type { ThreadOptions } from "../data_plane/data_thread.ts";
 import { allowRequestThread } from "../data_plane/request_thread.ts";
 import { SCAVENGE_PERIOD_MS, Scavenger } from "../data_plane/scavenger.ts";
 import { DATA_DAEMONS, sizeOf, threadCountWithin } from "../data_plane/sizing.ts";
+import { allowSpareThread } from "../data_plane/spare_thread.ts";
 import type { DaemonContext } from "./daemon.ts";
 
+/** These may hash large S3 uploads, which needs a thread on any host. */
+const S3_DAEMONS = ["worker", "proxy"];
 /** A thread is saturated when it has worked for this share of an interval. */
 const SATURATED = { share: 0.9, intervalMs: 5000 };
 
@@ -51,6 +54,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   await plane.startThreads(options, { countMax: allowed.count, isOnDemand });
   if (kind === "master" && configuration.get(CommonKeys.dataThreads) !== 0 && allowed.count > 0)
     await allowRequestThread(options);
+  if (S3_DAEMONS.includes(kind) && plane.threadPool === null) await allowSpareThread(options);
   await startScavenger(plane).catch((error) =>
     log({ kind: "noNativeCalls", reason: messageOf(error) }),
   );

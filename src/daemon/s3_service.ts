@@ -69,7 +69,7 @@ export function clientOf(
  * property; errors of the key file
  */
 export async function startS3(
-  { configuration, telemetry, world, scriptFolder }: DaemonContext,
+  { configuration, telemetry, world }: DaemonContext,
   place: {
     readonly bindHost: string;
     readonly port: number;
@@ -80,8 +80,7 @@ export async function startS3(
   requireSafe(configuration, "s3");
   // Imported on demand: most workers do not serve S3.
   const { S3Gateway } = await import("../front_ends/s3/gateway.ts");
-  const { HashThread } = await import("../front_ends/s3/hash_thread.ts");
-  const hashThread = new HashThread(new URL("hash_thread.js", scriptFolder));
+  const { hashOnThread } = await import("../front_ends/s3/checksums/thread_hashes.ts");
   const keys = keysOf(configuration);
   const anonymousUser = configuration.get(S3Keys.s3AnonymousUser);
   if (keys().size === 0 && anonymousUser === null)
@@ -110,7 +109,7 @@ export async function startS3(
     skipsClosed: configuration.get(CommonKeys.skipsClosed),
     rules: () => ({ region, keyOf: (id) => keys().get(id) ?? null }),
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
-    hashLarge: (names) => hashThread.open(names),
+    hashLarge: hashOnThread,
     nowMs: () => world.clock.wallMs(),
     onEvent: telemetry.listen<S3GatewayEvent>("s3", {
       s3Request: "debug",
@@ -119,13 +118,7 @@ export async function startS3(
     }),
   });
   const port = await gateway.listen();
-  return {
-    port,
-    async close() {
-      await gateway.close();
-      await hashThread.close();
-    },
-  };
+  return { port, close: () => gateway.close() };
 }
 
 const workerPort = (configuration: Configuration): OwnPort | null => {

@@ -5,7 +5,7 @@
  *
  * Arguments are plain data, bytes, errors, endpoints, and payloads. A payload travels by reference,
  * and its receiver borrows it until the method returns. Its checksums travel only to the main
- * thread, which frames and stores them.
+ * thread, which frames and stores them. An ArrayBuffer moves: its sender may not use it again.
  * @module
  */
 import type { MessagePort } from "node:worker_threads";
@@ -68,6 +68,7 @@ export class Link {
   readonly #port: Port;
   readonly #pool: BufferPool;
   #calls: Call[] = [];
+  readonly #moved: ArrayBuffer[] = [];
   #isFlushDue = false;
   /** The main thread counts up, and the data thread down. */
   #lastId = 0;
@@ -112,7 +113,7 @@ export class Link {
     const calls = this.#calls;
     this.#calls = [];
     this.#isFlushDue = false;
-    if (calls.length > 0) this.#port.postMessage(calls);
+    if (calls.length > 0) this.#port.postMessage(calls, this.#moved.splice(0));
   };
 
   #receive([id, method, ...encoded]: Call): void {
@@ -127,6 +128,7 @@ export class Link {
     if (value instanceof Payload)
       return ["payload", ...this.#pool.ticketOf(value, this.#side === "thread")];
     if (value instanceof Uint8Array) return encodeBytes(Payload.of(value).bytes);
+    if (value instanceof ArrayBuffer) this.#moved.push(value);
     if (value instanceof Endpoint) return ["endpoint", value.id];
     if (value instanceof RockpoolError)
       return ["error", value.status, value.message, value.remedy, value.reason];

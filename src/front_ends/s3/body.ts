@@ -205,7 +205,7 @@ export class Body {
       ...(sumName === null ? [] : [sumName]),
     ];
     const isLarge = (this.lengthBytes ?? Infinity) >= LARGE_BYTES_MIN;
-    const hashes = (isLarge ? this.#openLarge : hashHere)(new Set(names));
+    const hashes = await (isLarge ? this.#openLarge : hashHere)(new Set(names));
     try {
       yield* this.#checked(claim, hashes);
     } finally {

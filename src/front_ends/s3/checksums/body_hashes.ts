@@ -23,7 +23,7 @@ export interface BodyHashes {
   close(): void;
 }
 
-export type OpenHashes = (names: ReadonlySet<HashName>) => BodyHashes;
+export type OpenHashes = (names: ReadonlySet<HashName>) => BodyHashes | Promise<BodyHashes>;
 
 /** Computes them at once, on this thread. */
 class HashesHere implements BodyHashes {
