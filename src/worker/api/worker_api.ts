@@ -125,8 +125,11 @@ export type BlockStoreEvent =
 export type BlockChange = {
   readonly kind: "added" | "removed";
   readonly blockId: BlockId;
-  /** The next regular heartbeat is soon enough to report it. */
-  readonly mayWait?: true;
+  /**
+   * Who waits for its report. "standbys": the leader is told in another way. "nobody": the next
+   * regular heartbeat is soon enough. Default: "all".
+   */
+  readonly urgentFor?: "all" | "standbys" | "nobody";
 };
 
 export type DataEvent =

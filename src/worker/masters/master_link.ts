@@ -41,9 +41,9 @@ export const CHANGES_MAX = 200_000;
 const CHANGES_PER_HEARTBEAT = 20_000;
 /**
  * A change is reported after this delay, without waiting for the next regular heartbeat. Changes
- * during the delay go into the same message.
+ * during the delay go into the same message. A standby needs one only if it takes over.
  */
-const CHANGE_DELAY_MS = 50;
+const CHANGE_DELAYS_MS = { all: 50, standbys: 250, nobody: Infinity };
 /** Deadline of heartbeats and other short calls. */
 const CALL_DEADLINE_MS = 5_000;
 const REGISTER_DEADLINE_MS = 120_000;
@@ -117,8 +117,8 @@ export class MasterLink {
    */
   #removing: Promise<void> = Promise.resolve();
   readonly #unsubscribe: () => void;
-  /** When the oldest unsent change was recorded that may not wait for the next heartbeat. */
-  #changedMs = Infinity;
+  /** When the most urgent of the unsent changes is due. */
+  #changesDueMs = Infinity;
   /** When metrics and usage were last sent. Early heartbeats leave them out, as they are long. */
   #meteredMs = -Infinity;
 
@@ -214,11 +214,12 @@ export class MasterLink {
     await this.#removing;
   }
 
-  #record({ kind, blockId, mayWait }: BlockChange): void {
+  #record({ kind, blockId, urgentFor = "all" }: BlockChange): void {
     if (!this.#hasSnapshot) return; // The next registration reports all blocks.
-    if (this.#changeCount() === 0) this.#changedMs = Infinity;
-    if (this.#changedMs === Infinity && mayWait !== true) {
-      this.#changedMs = this.#world.clock.monotonicMs();
+    if (this.#changeCount() === 0) this.#changesDueMs = Infinity;
+    const dueMs = this.#world.clock.monotonicMs() + CHANGE_DELAYS_MS[urgentFor];
+    if (dueMs < this.#changesDueMs) {
+      this.#changesDueMs = dueMs;
       this.#pauses.wake(); // The loop computes anew when its next turn is due.
     }
     const [from, to] =
@@ -285,7 +286,7 @@ export class MasterLink {
     if (this.#mustRegister || this.#changeCount() >= CHANGES_PER_HEARTBEAT) return endedMs;
     const heartbeatMs = this.#meteredMs + this.#options.heartbeatIntervalMs;
     if (this.#changeCount() === 0) return heartbeatMs;
-    return Math.min(heartbeatMs, this.#changedMs + CHANGE_DELAY_MS);
+    return Math.min(heartbeatMs, this.#changesDueMs);
   }
 
   async #exchange(): Promise<void> {

@@ -295,15 +295,13 @@ export class BlockStore {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(kind: "added" | "removed", blockId: BlockId): void {
-    for (const listener of this.#listeners) listener({ kind, blockId });
+  #tell(kind: BlockChange["kind"], blockId: BlockId, more?: Pick<BlockChange, "urgentFor">): void {
+    for (const listener of this.#listeners) listener({ kind, blockId, ...more });
   }
 
-  /** Readers find a stored, packed block by its owner, so the masters can learn of it later. */
-  #tellOfCaching(kind: "added" | "removed", entry: BlockEntry): void {
-    const blockId = entry.id;
-    if (this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
-    else for (const listener of this.#listeners) listener({ kind, blockId, mayWait: true });
+  /** @param urgentFor counts only for a packed block */
+  #tellOf(kind: BlockChange["kind"], entry: BlockEntry, urgentFor: "standbys" | "nobody"): void {
+    this.#tell(kind, entry.id, this.#directories.packOf(entry) === null ? {} : { urgentFor });
   }
 
   #find(id: BlockId): ReturnType<OverflowBlocks["get"]> {
@@ -735,8 +733,8 @@ export class BlockStore {
   #commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     if (!reservation.isInUfs) this.#room.noteChange();
     const entry = this.#reservations.commit(reservation, lengthBytes);
-    if (reservation.isPinned) this.#tell("added", entry.id);
-    else this.#tellOfCaching("added", entry);
+    // A packed block's writer names it to the leader, and readers find a stored one by its owner.
+    this.#tellOf("added", entry, reservation.isPinned ? "standbys" : "nobody");
     this.#nudge();
     return entry;
   }
@@ -836,7 +834,7 @@ export class BlockStore {
     const gone = this.#removals.run(victims, ({ id, directory, lengthBytes, isReusable }) =>
       this.#directoryOf(directory).retire(id, lengthBytes, isReusable),
     );
-    for (const victim of victims) this.#tellOfCaching("removed", victim);
+    for (const victim of victims) this.#tellOf("removed", victim, "nobody");
     this.#deps.onEvent({ kind: "blocksEvicted", blockIds: victims.map(({ id }) => id) });
     await gone;
   }

@@ -35,6 +35,17 @@ test("a block whose commit got no answer can be written again on the same worker
     assert.equal(worker.status().blockCount, 1);
   }));
 
+test("a standby learns of a packed file before the next regular heartbeat", () =>
+  withWorker(
+    async ({ channel, masters, blocksFolder }) => {
+      await until(() => masters.every(({ heartbeats }) => heartbeats.length > 0));
+      await writeLast(channel, { id, namesWorker: true }, randomBytes(5));
+      assert.ok(!existsSync(join(blocksFolder, `${id}`)));
+      await until(() => masters.every(({ blocks }) => blocks.has(id)));
+    },
+    { masterCount: 2, heartbeatIntervalMs: 3_600_000 },
+  ));
+
 for (const [what, command, lengthBytes, isPacked] of [
   ["a small file that waits for its store", { namesWorker: true }, 5, true],
   ["one that may overflow", { namesWorker: true, type: 2 }, 5, true],

@@ -74,6 +74,19 @@ test("after a restart, a written block is evicted only once the leader has said 
     await stored.close();
   }));
 
+test("only standbys wait for the report of a packed written block, and all for that of its removal", () =>
+  inFolder(async (folder) => {
+    const store = await openUnstored(folder);
+    const changes: string[] = [];
+    store.onChange(({ kind, urgentFor = "all" }) => changes.push(`${kind} ${urgentFor}`));
+    await writeAll(store, [1]);
+    await cache(store, id(2), pattern(SIZE, 2));
+    await write(store, id(3), pattern(SIZE, 3));
+    await store.remove(id(1));
+    assert.deepEqual(changes, ["added standbys", "added nobody", "added all", "removed all"]);
+    await store.close();
+  }));
+
 test("the blocks of other packs are still evicted without a question", () =>
   inFolder(async (folder) => {
     const store = await openUnstored(folder);
