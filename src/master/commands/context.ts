@@ -7,7 +7,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../base/common/errors.ts";
+import { RockpoolError, withoutStack } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { nameOf, type Path } from "../../base/common/path.ts";
@@ -49,10 +49,9 @@ export type Outcome = { readonly value: ApplyValue; readonly intentIds: readonly
 export const NOTHING: Outcome = { value: { kind: "none" }, intentIds: [] };
 
 export function notFound(path: string): RockpoolError {
-  return new RockpoolError(
-    "NOT_FOUND",
-    `Path "${path}" does not exist.`,
-    "Check the path with `rockpool fs ls`",
+  const remedy = "Check the path with `rockpool fs ls`";
+  return withoutStack(
+    () => new RockpoolError("NOT_FOUND", `Path "${path}" does not exist.`, remedy),
   );
 }
 

@@ -8,8 +8,6 @@
 import type { InodeId } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
-import { parseDurationMs } from "../../../base/common/units.ts";
-import { UserKeys } from "../../../base/conf/user_keys.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import type { Call, LoadMetadata } from "../../model/api.ts";
 import type { DirectoryInode, Inode } from "../../model/inode.ts";
@@ -17,13 +15,13 @@ import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
-import { propertyAt } from "../../model/path_properties.ts";
 import { SINCE } from "../../model/rules.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryRenewals } from "./directory_renewals.ts";
+import { type ClusterSettings, PathSettings } from "./path_settings.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, type StoreKnowledge } from "./store_knowledge.ts";
 import { StoreQueries } from "./store_queries.ts";
@@ -36,15 +34,10 @@ import { ATTEMPTS_MAX, changesTooFast } from "./ufs_facts.ts";
  * store fails.
  */
 const TELL_FAILURE_EVERY_MS = 60_000;
-const SYNC_INTERVAL = UserKeys.metadataSyncInterval.key;
 /** A create in a bucket reuses a lookup of its name that began so recently. */
 const LOOKUP_REUSE_MS = 2000;
 
-type Parts = SyncParts & {
-  /** Whether absence is cached on paths without a setting of their own. */
-  readonly cachesAbsence: () => boolean;
-  readonly conflictPolicy: () => "AUTO" | "RENAME" | "RETRY";
-};
+type Parts = SyncParts & ClusterSettings;
 
 /** How current the answer to a call must be. */
 export type Freshness = {
@@ -114,6 +107,7 @@ const NOW = freshnessFor({ syncIntervalMs: 0 });
 
 export class UfsLoader {
   readonly #parts: Parts;
+  readonly #settings: PathSettings;
   readonly #queries: StoreQueries;
   readonly #known: StoreKnowledge;
   readonly #renewals: DirectoryRenewals;
@@ -121,6 +115,7 @@ export class UfsLoader {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#settings = new PathSettings(parts.state.view, parts);
     this.#queries = new StoreQueries(parts);
     this.#known = this.#queries.known;
     this.#renewals = new DirectoryRenewals(parts, this.#queries);
@@ -148,7 +143,7 @@ export class UfsLoader {
     const [parent, inode] = [walk.inodes.at(-2), targetOf(walk)];
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs <= 0 || parent?.kind !== "directory" || inode?.isInUfs !== true) return;
-    const isOwn = this.#known.isOwn(parent, sinceMs) && this.#cachesAbsence(path);
+    const isOwn = this.#known.isOwn(parent, sinceMs) && this.#settings.cachesAbsence(path);
     if (isOwn && this.#known.isFresh(inode, sinceMs)) return;
     const renewal = this.#renewals.noteUse(parent, inode, intervalMs);
     if (renewal === undefined || this.#known.isFresh(inode, sinceMs)) return;
@@ -159,7 +154,7 @@ export class UfsLoader {
   #renewForAbsent(path: Path, freshness: Freshness, sinceMs: number): Work {
     const next = missingOn(this.#walk(path), false);
     const intervalMs = this.#intervalAt(path, freshness);
-    if (next === null || intervalMs <= 0 || !this.#cachesAbsence(path)) return;
+    if (next === null || intervalMs <= 0 || !this.#settings.cachesAbsence(path)) return;
     if (this.#known.isComplete(next.parent, sinceMs)) return;
     const renewal = this.#renewals.noteUse(next.parent, next, intervalMs);
     return renewal && this.#orCached(path, freshness, () => renewal);
@@ -171,13 +166,13 @@ export class UfsLoader {
     if (intervalMs < 0) return Infinity;
     if (!inode.isInUfs) return intervalMs;
     const { listedMs, createdMs } = this.#known.of(inode.id);
-    const knownMs = Math.max(listedMs, this.#cachesAbsence(path) ? createdMs : CACHED);
+    const knownMs = Math.max(listedMs, this.#settings.cachesAbsence(path) ? createdMs : CACHED);
     return knownMs + intervalMs - this.#queries.now();
   }
 
   /** For how much longer no store is asked for the names that a directory lacks. */
   absentForMs(inode: DirectoryInode, path: Path, freshness: Freshness): number {
-    if (!inode.isListed || !this.#cachesAbsence(path)) return 0;
+    if (!inode.isListed || !this.#settings.cachesAbsence(path)) return 0;
     for (const configured of this.#parts.state.view.pathConfigurations().keys())
       if (configured !== path && isWithin(path, configured as Path)) return 0;
     const intervalMs = this.#intervalAt(path, freshness);
@@ -285,7 +280,7 @@ export class UfsLoader {
   async loadFromWindow({ inode, path }: Listed, freshness: Freshness, isReached: boolean) {
     if (inode.kind !== "directory" || !(inode.isListed || isUnknown(inode))) return null;
     const sinceMs = this.#sinceMs(path, freshness);
-    const isOwn = this.#known.isOwn(inode, sinceMs) && this.#cachesAbsence(path);
+    const isOwn = this.#known.isOwn(inode, sinceMs) && this.#settings.cachesAbsence(path);
     if (isOwn || this.#isStaging(path, freshness)) return null;
     const query = { sinceMs, walk: this.#walkAt(path, freshness) };
     const loaded: { window: Prefetched | null } = { window: null };
@@ -362,7 +357,9 @@ export class UfsLoader {
     if (lastOf(walk).isInUfs || lastOf(walk).kind === "file") return load(walk);
     const isSought = search.made === null && walk.missing.length > 0;
     const isOwn =
-      isSought && this.#cachesAbsence(path) && this.#known.isOwn(lastOf(walk), search.sinceMs);
+      isSought &&
+      this.#settings.cachesAbsence(path) &&
+      this.#known.isOwn(lastOf(walk), search.sinceMs);
     const merged = this.#merge(
       path,
       isSought && !isOwn ? this.#absentSinceMs(path, search) : CACHED,
@@ -374,7 +371,7 @@ export class UfsLoader {
   #soughtOn(path: Path, walk: Walk, search: Search) {
     const next = missingOn(walk, search.made !== null);
     if (next === null) return null;
-    if (this.#cachesAbsence(path) && this.#known.isComplete(next.parent, search.sinceMs)) {
+    if (this.#settings.cachesAbsence(path) && this.#known.isComplete(next.parent, search.sinceMs)) {
       mark("absence.knownByListing");
       return null;
     }
@@ -385,7 +382,7 @@ export class UfsLoader {
 
   /** The time from which a lookup that found nothing still counts. */
   #absentSinceMs(path: Path, { sinceMs, isWrite }: Search): number {
-    if (this.#cachesAbsence(path)) return sinceMs;
+    if (this.#settings.cachesAbsence(path)) return sinceMs;
     const reuseMs = isWrite && this.#isInBucket(path) ? LOOKUP_REUSE_MS : 0;
     return Math.max(sinceMs, this.#queries.now() - reuseMs);
   }
@@ -431,7 +428,7 @@ export class UfsLoader {
     const isSynced = directory.isListed || this.#intervalAt(path, freshness) === 0;
     const sinceMs = isSynced ? this.#sinceMs(path, freshness) : CACHED;
     if (directory.isListed && sinceMs === CACHED) return;
-    if (this.#known.isOwn(directory, sinceMs) && this.#cachesAbsence(path)) return;
+    if (this.#known.isOwn(directory, sinceMs) && this.#settings.cachesAbsence(path)) return;
     const walk = this.#walkAt(path, freshness);
     if (isUnknown(directory)) return this.#queries.list(id, { sinceMs, walk, streams });
     const list = async () => {
@@ -463,25 +460,11 @@ export class UfsLoader {
 
   #intervalAt(path: Path, { load, syncIntervalMs }: Freshness): number {
     if (load === "always") return 0;
-    if (syncIntervalMs !== undefined) return syncIntervalMs;
-    const own = this.#propertyAt(path, SYNC_INTERVAL);
-    return (own === null ? null : parseDurationMs(own)) ?? this.#parts.syncIntervalMs();
+    return syncIntervalMs ?? this.#settings.syncIntervalMs(path);
   }
 
   renamesOnConflict(path: Path): boolean {
-    const { key, type } = UserKeys.conflictPolicy;
-    const policy = type.parse(this.#propertyAt(path, key) ?? "") ?? this.#parts.conflictPolicy();
-    return policy === "AUTO" ? this.#cachesAbsence(path) : policy === "RENAME";
-  }
-
-  #cachesAbsence(path: Path): boolean {
-    const { key, type } = UserKeys.negativeCache;
-    const own = this.#propertyAt(path, key);
-    return (own === null ? null : type.parse(own)) ?? this.#parts.cachesAbsence();
-  }
-
-  #propertyAt(path: Path, key: string): string | null {
-    return propertyAt(this.#parts.state.view.pathConfigurations(), path, key);
+    return this.#settings.renamesOnConflict(path);
   }
 
   /**
