@@ -318,7 +318,7 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
   const peer = String((calls[0]?.[1] as { peer?: string } | undefined)?.peer);
   assert.match(peer, /^127\.0\.0\.1:\d+$/);
   const call = { ...CALL, operationId: { high: -5n, low: 2n ** 62n }, peer };
-  const { signal: givenUp } = new AbortController();
+  const givenUp = { aborted: false };
   const completed = {
     createOperation: { high: 1n, low: 1n },
     isAsyncPersist: true,
