@@ -8,6 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import type { Cell, Fault } from "../gap/trials.ts";
 import { figure, type machineFacts, percentile, tableOf } from "../harness.ts";
 import { byteHeadlines, bytes, cores } from "./byte_figures.ts";
+import { leader } from "./leader_figures.ts";
 import { PART_NAMES, type Part, resultPath } from "./parts.ts";
 
 export const FIGURE_PAGES = ["README.md", "docs/performance.md"];
@@ -219,6 +220,7 @@ const BLOCKS: Readonly<Record<string, () => string>> = {
   core,
   bytes,
   cores,
+  leader,
   training: () =>
     tableOf(
       ["", "Rockpool", "no cache"],
