@@ -57,7 +57,7 @@ import {
   writeTrial,
 } from "./lmdb_mark.ts";
 import { RowCodec } from "./lmdb_row.ts";
-import { type Database, LmdbWrites } from "./lmdb_writes.ts";
+import { type Database, LmdbWrites, RedoError } from "./lmdb_writes.ts";
 
 const STORE = "store.mdb";
 /**
@@ -259,9 +259,10 @@ class LmdbKeyValueStore implements KeyValueStore {
   #commitLater(): void {
     const { commitDelayMs } = this.#folder;
     if (commitDelayMs === 0) return;
+    // It keeps the process alive: the binding hangs if the event loop ends inside a transaction.
     this.#commitTimer ??= setTimeout(() => {
       this.#isOverdue = this.#commit() !== null;
-    }, commitDelayMs).unref();
+    }, commitDelayMs);
   }
 
   /** @returns the error if it fails; the transactions are then still pending */
@@ -277,7 +278,7 @@ class LmdbKeyValueStore implements KeyValueStore {
   }
 
   #judged(error: unknown): unknown {
-    const damage = damageOf(error);
+    const damage = error instanceof RedoError ? error.message : damageOf(error);
     if (damage !== null) return this.#damaged(damage);
     return isNoSpace(error) ? noSpace(this.#folder.path, error) : error;
   }

@@ -19,6 +19,9 @@ const REDO_BYTES_MAX = 128 * 1024;
 
 export type Database = RootDatabase<Uint8Array, Uint8Array>;
 
+/** Complete transactions are lost, so the store is older than its readers have seen it. */
+export class RedoError extends Error {}
+
 export class LmdbWrites {
   readonly #database: Database;
   readonly #codec: RowCodec;
@@ -112,9 +115,14 @@ export class LmdbWrites {
   #rollBack(): void {
     const complete = new ByteReader(this.#redo.view(), 0, this.#completeBytes);
     this.abort();
-    if (complete.remainingBytes > 0) this.#begin();
-    while (complete.remainingBytes > 0)
-      this.write(complete.bytes(), complete.bool() ? complete.bytes() : null);
+    try {
+      if (complete.remainingBytes > 0) this.#begin();
+      while (complete.remainingBytes > 0)
+        this.write(complete.bytes(), complete.bool() ? complete.bytes() : null);
+    } catch (cause) {
+      this.abort(); // a part of a transaction must never be committed
+      throw new RedoError("the latest transactions could not be restored", { cause });
+    }
     this.#completeBytes = this.#redo.lengthBytes;
   }
 }
