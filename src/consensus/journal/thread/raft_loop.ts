@@ -242,8 +242,10 @@ export class RaftLoop {
     if (ready.membership !== null) this.#onMembership(ready.membership);
     for (const message of ready.messages) transport.send(message);
     const { hardState, entries, messagesAfterPersist } = ready;
-    // A leader's own write matters only once a peer has answered, which wakes this thread anyway.
-    if (entries.length > 0 && ready.messages.some(({ kind }) => kind === "appendEntries"))
+    // A leader's own write matters only once another voter has answered, which wakes this thread.
+    const isSent =
+      entries.length > 0 && ready.messages.some(({ kind }) => kind === "appendEntries");
+    if (isSent && this.#session.inForce.membership.voters.length > 1)
       this.#session.awaitDisk(false);
     if (ready.mustSync || messagesAfterPersist.length > 0)
       wal.append(hardState, entries, () => {
