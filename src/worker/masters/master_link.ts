@@ -284,7 +284,12 @@ export class MasterLink {
   #dueMs(endedMs: number, backoffMs: number | null): number {
     if (backoffMs !== null) return endedMs + backoffMs;
     if (this.#mustRegister || this.#changeCount() >= CHANGES_PER_HEARTBEAT) return endedMs;
-    const heartbeatMs = this.#meteredMs + this.#options.heartbeatIntervalMs;
+    const { heartbeatIntervalMs } = this.#options;
+    // A master that answers slowly still gets a pause.
+    const heartbeatMs = Math.max(
+      this.#meteredMs + heartbeatIntervalMs,
+      endedMs + heartbeatIntervalMs / 2,
+    );
     if (this.#changeCount() === 0) return heartbeatMs;
     return Math.min(heartbeatMs, this.#changesDueMs);
   }
