@@ -5,8 +5,8 @@
  */
 import type { Server, Socket } from "node:net";
 import { pauseOnConnect, readSocket } from "../base/world/node_internals.ts";
-import type { DoorOptions, ServerTls } from "../network/tls/door.ts";
-import { Door, type Standing, standingOf, withStanding } from "../network/tls/door.ts";
+import type { AcceptorOptions, ServerTls } from "../network/tls/acceptor.ts";
+import { TlsAcceptor, type Trust, trustOf, withTrust } from "../network/tls/acceptor.ts";
 import type { Endpoint } from "./link.ts";
 import { SocketRelay } from "./socket_relay.ts";
 import { ThreadAcceptors } from "./thread_acceptors.ts";
@@ -15,10 +15,10 @@ import type { Acceptor, Service } from "./thread_protocol.ts";
 import type { SocketCommands, SocketEvents } from "./thread_socket.ts";
 import { ThreadSocket } from "./thread_socket.ts";
 
-type Options = Pick<DoorOptions, "protocols"> & { readonly tls: ServerTls | undefined };
+type Options = Pick<AcceptorOptions, "protocols"> & { readonly tls: ServerTls | undefined };
 type Commands = Acceptor & { close(): void };
 type Events = {
-  connected(socket: Endpoint<SocketCommands, SocketEvents>, from: string, standing: Standing): void;
+  connected(socket: Endpoint<SocketCommands, SocketEvents>, from: string, trust: Trust): void;
 };
 
 /** In place of `guard`, and before the server listens. */
@@ -26,11 +26,11 @@ export function serveOnThreads(
   server: Server,
   pool: ThreadPool,
   options: Options,
-): Pick<Door, "close"> {
+): Pick<TlsAcceptor, "close"> {
   // Their types differ by event.
   const listeners = server.listeners("connection") as ((socket: ThreadSocket) => void)[];
-  const connected: Events["connected"] = (endpoint, remoteAddress, standing) => {
-    const socket = withStanding(new ThreadSocket(endpoint, remoteAddress), standing);
+  const connected: Events["connected"] = (endpoint, remoteAddress, trust) => {
+    const socket = withTrust(new ThreadSocket(endpoint, remoteAddress), trust);
     for (const listener of listeners) listener.call(server, socket);
   };
   const acceptors = new ThreadAcceptors(pool, (thread) =>
@@ -51,18 +51,18 @@ export const HTTP_CONNECTIONS: Service<Options, Commands, Events> = {
   start(main, { tls, ...options }) {
     const take = (socket: Socket) => {
       const endpoint = main.link.endpoint<SocketEvents, SocketCommands>();
-      main.send("connected", endpoint.opposite, socket.remoteAddress ?? "", standingOf(socket));
+      main.send("connected", endpoint.opposite, socket.remoteAddress ?? "", trustOf(socket));
       new SocketRelay(endpoint, (reads) => {
         // Bytes that were read to find out whether the connection is encrypted.
         if (socket.readableLength > 0) reads.onRead(socket.read());
         return readSocket(socket, reads);
       });
     };
-    const door = tls === undefined ? null : new Door({ tls, take, ...options });
+    const acceptor = tls === undefined ? null : new TlsAcceptor({ tls, take, ...options });
     main.listen({
-      accept: (socket) => (door === null ? take(socket) : door.admit(socket)),
+      accept: (socket) => (acceptor === null ? take(socket) : acceptor.admit(socket)),
       close() {
-        door?.close();
+        acceptor?.close();
         main.close();
       },
     });

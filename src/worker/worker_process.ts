@@ -24,7 +24,7 @@ import { MasterChannel, type MasterInquiry } from "../network/rpc/master_channel
 import type { ImpersonationRule, PasswordCheck } from "../network/rpc/sasl.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../network/rpc/sasl.ts";
 import type { RpcServer } from "../network/rpc/service.ts";
-import type { ServerTls } from "../network/tls/door.ts";
+import type { ServerTls } from "../network/tls/acceptor.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
 import { EDGE, UsageMeter } from "./api/usage_meter.ts";
 import type { BlockAddress, WorkerEvent } from "./api/worker_api.ts";

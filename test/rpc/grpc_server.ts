@@ -45,7 +45,7 @@ import {
   type ServiceTable,
   type UnaryHandler,
 } from "../../src/network/rpc/service.ts";
-import { guard, standingOf } from "../../src/network/tls/door.ts";
+import { guard, trustOf } from "../../src/network/tls/acceptor.ts";
 
 type Codecs = Pick<MethodShape<unknown, unknown>, "request" | "response">;
 type RawCall = grpc.ServerUnaryCall<Buffer, Buffer> | grpc.ServerDuplexStream<Buffer, Buffer>;
@@ -92,7 +92,7 @@ function transportCall(call: RawCall): TransportCall {
   return {
     getPeer: () => call.getPeer(),
     channelId: typeof channelId === "string" ? channelId : undefined,
-    standing: standingOf(session.socket),
+    trust: trustOf(session.socket),
     presence: () => presenceOf(session),
     onCancelled: (tell) => call.on("cancelled", tell),
     isAwaited: () => isAwaited(call),

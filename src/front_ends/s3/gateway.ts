@@ -20,12 +20,12 @@ import type { UserClients } from "../../client/user_clients.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { serveOnThreads } from "../../data_plane/http_threads.ts";
 import {
-  type Door,
   guard,
   PLAIN_REFUSAL,
   type ServerTls,
-  standingOf,
-} from "../../network/tls/door.ts";
+  type TlsAcceptor,
+  trustOf,
+} from "../../network/tls/acceptor.ts";
 import { Connections } from "../web/connections.ts";
 import { withQueryHeaders } from "./auth/query_headers.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./auth/signature.ts";
@@ -146,7 +146,7 @@ export class S3Gateway {
   readonly #options: S3GatewayOptions;
   readonly #server: Server;
   readonly #connections: Connections;
-  #door: Pick<Door, "close"> | null = null;
+  #acceptor: Pick<TlsAcceptor, "close"> | null = null;
   readonly #serving = new Set<Promise<void>>();
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
@@ -191,8 +191,8 @@ export class S3Gateway {
     const { threadPool } = dataPlane();
     const protocols = ["http/1.1"];
     if (threadPool !== null && nodeCan("passSockets"))
-      this.#door = serveOnThreads(this.#server, threadPool, { tls, protocols });
-    else if (tls !== undefined) this.#door = guard(this.#server, { tls, protocols });
+      this.#acceptor = serveOnThreads(this.#server, threadPool, { tls, protocols });
+    else if (tls !== undefined) this.#acceptor = guard(this.#server, { tls, protocols });
     return new Promise((resolve, reject) => {
       this.#server.once("error", (error) =>
         reject(
@@ -213,7 +213,7 @@ export class S3Gateway {
   async close(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
-      this.#door?.close();
+      this.#acceptor?.close();
       this.#server.closeAllConnections();
     });
     // Their clients remove what is half written.
@@ -260,8 +260,7 @@ export class S3Gateway {
     let user = "";
     const source = bodyOf(incoming, response, isAwaited, this.counters);
     try {
-      if (standingOf(incoming.socket) === "refused")
-        throw new S3Error("AccessDenied", PLAIN_REFUSAL);
+      if (trustOf(incoming.socket) === "refused") throw new S3Error("AccessDenied", PLAIN_REFUSAL);
       const { domains, anonymousUser, clients } = this.#options;
       const sent = parseRequest(method, url, incoming.rawHeaders, domains);
       const cors = await this.#corsOf(sent);
@@ -375,7 +374,7 @@ export class S3Gateway {
     const form = await readForm(contentType, source).finally(() => clearTimeout(timer));
     return authenticateForm(sent, form, {
       rules: this.#rules(),
-      scheme: standingOf(socket) === "plain" ? "http" : "https",
+      scheme: trustOf(socket) === "plain" ? "http" : "https",
       hashLarge: this.#options.hashLarge,
     });
   }

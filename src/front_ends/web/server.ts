@@ -20,7 +20,7 @@ import { type Duplex, Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { onHangUp, pollSockets } from "../../base/world/hang_up.ts";
-import { guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../../network/tls/door.ts";
+import { guard, PLAIN_REFUSAL, type ServerTls, trustOf } from "../../network/tls/acceptor.ts";
 import { Connections } from "./connections.ts";
 import { IncomingRequest } from "./incoming_request.ts";
 
@@ -160,7 +160,7 @@ export const FOR_ANYBODY: readonly string[] = ["/healthz", "/livez", "/leader"];
  * Browsers are sent to the encrypted page.
  */
 function plainRefusal({ socket, headers, method, url }: IncomingMessage, path: string) {
-  if (standingOf(socket) !== "refused" || FOR_ANYBODY.includes(path)) return null;
+  if (trustOf(socket) !== "refused" || FOR_ANYBODY.includes(path)) return null;
   if (method === "POST" || headers.host === undefined) return plainText(403, PLAIN_REFUSAL);
   return { ...redirect(`https://${headers.host}${url}`), status: 307 };
 }
@@ -257,7 +257,7 @@ async function replyTo(
   if (refusal !== null) return refusal;
   const at = url.indexOf("?");
   const { remoteAddress = "", remotePort = 0 } = incoming.socket;
-  const standing = standingOf(incoming.socket);
+  const trust = trustOf(incoming.socket);
   try {
     const reply = await options.handle({
       method: method === "POST" ? "POST" : "GET",
@@ -268,8 +268,8 @@ async function replyTo(
       headers: incoming.headers,
       body: incoming,
       peer: `${remoteAddress}:${remotePort}`,
-      isEncrypted: standing === "member" || standing === "encrypted",
-      isMember: standing === "member",
+      isEncrypted: trust === "member" || trust === "encrypted",
+      isMember: trust === "member",
       ...own,
     });
     return reply ?? plainText(404, "There is no such page");
@@ -469,7 +469,7 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
       // Node has removed its own listener. Without one, a reset by the client would end the
       // process.
       socket.on("error", () => socket.destroy());
-      if (standingOf(socket) === "refused") refuseUpgrade(socket, "403 Forbidden", PLAIN_REFUSAL);
+      if (trustOf(socket) === "refused") refuseUpgrade(socket, "403 Forbidden", PLAIN_REFUSAL);
       else onUpgrade(request, socket, head);
     });
   server.on("clientError", (_, socket) => {
@@ -477,7 +477,7 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
     else socket.destroy();
   });
   const { tls } = options;
-  const door =
+  const acceptor =
     tls === undefined
       ? null
       : guard(server, { tls, protocols: ["http/1.1"], waitingMax: WAITING_CONNECTIONS_MAX });
@@ -487,7 +487,7 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
-        door?.close();
+        acceptor?.close();
         server.closeAllConnections();
       }),
   };

@@ -6,7 +6,7 @@
 import { promises as dns } from "node:dns";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { Door, type ServerTls } from "../tls/door.ts";
+import { type ServerTls, TlsAcceptor } from "../tls/acceptor.ts";
 import { Http2Socket, type Remote, remoteOf, SocketBuffers, type SocketOptions } from "./socket.ts";
 
 /** Gets the events of one connection. */
@@ -36,7 +36,7 @@ export class Http2Listener {
   readonly #servers = new Set<Server>();
   readonly #sockets = new Set<Http2Socket>();
   readonly #buffers = new SocketBuffers();
-  readonly #door: Door | null;
+  readonly #acceptor: TlsAcceptor | null;
   #watch: NodeJS.Timeout | null = null;
   #tickedMs = 0;
   #onEmpty: (() => void) | null = null;
@@ -44,8 +44,10 @@ export class Http2Listener {
   constructor(options: ListenerOptions) {
     this.#options = options;
     const take = (socket: Socket) => this.#accept(socket);
-    this.#door =
-      options.tls === undefined ? null : new Door({ tls: options.tls, protocols: ALPN, take });
+    this.#acceptor =
+      options.tls === undefined
+        ? null
+        : new TlsAcceptor({ tls: options.tls, protocols: ALPN, take });
   }
 
   get connectionCount(): number {
@@ -95,8 +97,8 @@ export class Http2Listener {
   /** Serves a connection that has not been read yet. */
   admit(accepted: Socket): void {
     this.#watch ??= setInterval(() => this.#look(), this.#options.watchMs).unref();
-    if (this.#door === null) this.#accept(accepted);
-    else this.#door.admit(accepted);
+    if (this.#acceptor === null) this.#accept(accepted);
+    else this.#acceptor.admit(accepted);
   }
 
   #accept(accepted: Socket): void {
@@ -146,7 +148,7 @@ export class Http2Listener {
   /** Closes all connections at once. */
   destroy(): void {
     for (const server of this.#servers) server.close();
-    this.#door?.close();
+    this.#acceptor?.close();
     if (this.#watch !== null) clearInterval(this.#watch);
     for (const socket of this.#sockets) socket.destroy();
   }

@@ -16,7 +16,7 @@ import { RoundTrips } from "../../base/common/round_trips.ts";
 import { nodeCan, readSocket } from "../../base/world/node_internals.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import { type Standing, standingOf } from "../tls/door.ts";
+import { type Trust, trustOf } from "../tls/acceptor.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
 import { CHUNK_FRAME_BYTES, LONG_FRAME_BYTES, Output } from "./output.ts";
 import type { Field } from "./static_table.ts";
@@ -77,15 +77,15 @@ export type Patience = {
 };
 
 /** The connection of a request, as its handler knows it. */
-export type Origin = Pick<Http2Socket, "peer" | "standing" | "roundTrips" | "presence">;
+export type Origin = Pick<Http2Socket, "peer" | "trust" | "roundTrips" | "presence">;
 
 /** The other end of a connection. */
-export type Remote = Pick<Http2Socket, "peer" | "standing">;
+export type Remote = Pick<Http2Socket, "peer" | "trust">;
 
 export function remoteOf(socket: Socket): Remote {
   const { remoteAddress = "", remotePort } = socket;
   const host = remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress;
-  return { peer: `${host}:${remotePort}`, standing: standingOf(socket) };
+  return { peer: `${host}:${remotePort}`, trust: trustOf(socket) };
 }
 
 export type SocketOptions = {
@@ -110,7 +110,7 @@ export class Http2Socket implements ConnectionHandler {
   readonly connection: Http2Connection;
   /** The peer's address, as "host:port". */
   readonly peer: string;
-  readonly standing: Standing;
+  readonly trust: Trust;
   readonly roundTrips = new RoundTrips(() => this.#ping());
   readonly #options: SocketOptions;
   readonly #socket: Socket;
@@ -135,9 +135,9 @@ export class Http2Socket implements ConnectionHandler {
 
   constructor(accepted: Socket, options: SocketOptions, nowMs: number) {
     this.#options = options;
-    const { peer, standing } = remoteOf(accepted);
+    const { peer, trust } = remoteOf(accepted);
     this.peer = peer;
-    this.standing = standing;
+    this.trust = trust;
     this.#openedMs = nowMs;
     this.#heardMs = nowMs;
     this.#busyMs = nowMs;

@@ -14,7 +14,7 @@ import { type ErrorReason, RockpoolError, STATUS_CODES } from "../../base/common
 import { visible } from "../../base/common/visible.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
 import type { ThreadPool } from "../../data_plane/thread_pool.ts";
-import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
+import { PLAIN_REFUSAL, type ServerTls, type Trust } from "../tls/acceptor.ts";
 import { cancelledBy } from "./message_stream.ts";
 import type { CallContext, Caller, Presence } from "./service.ts";
 
@@ -57,7 +57,7 @@ export interface TransportCall {
   getPeer(): string;
   /** The `channel-id` in the call's metadata. */
   readonly channelId: string | undefined;
-  readonly standing: Standing;
+  readonly trust: Trust;
   /** That of the connection, which is then kept open while its client is there. */
   presence(): Presence;
   /** Calls `tell` when the client cancels, at any time, even after the end. */
@@ -109,7 +109,7 @@ class ServerContext implements CallContext {
   }
 
   get isMember(): boolean {
-    return this.#call.standing === "member";
+    return this.#call.trust === "member";
   }
 
   /** Created on first use, because most calls never need it. */
@@ -162,9 +162,9 @@ export type CallRules = {
 };
 
 /** Refuses calls that the connection does not allow. @throws RockpoolError */
-function checkStanding(standing: Standing, isForMembers: boolean): void {
-  if (standing === "refused") throw new RockpoolError("UNAUTHENTICATED", PLAIN_REFUSAL);
-  if (standing === "encrypted" && isForMembers)
+function checkTrust(trust: Trust, isForMembers: boolean): void {
+  if (trust === "refused") throw new RockpoolError("UNAUTHENTICATED", PLAIN_REFUSAL);
+  if (trust === "encrypted" && isForMembers)
     throw new RockpoolError(
       "PERMISSION_DENIED",
       "Only masters and workers may call this: the connection has no certificate of this cluster",
@@ -205,7 +205,7 @@ export class CallRunner {
     let context: ServerContext | null = null;
     let status: Status | null = null;
     try {
-      checkStanding(call.standing, isForMembers);
+      checkTrust(call.trust, isForMembers);
       const opened = new ServerContext(call, isAuthenticated ? this.#options.authenticator : null);
       context = opened;
       call.onCancelled(() => opened.cancel());

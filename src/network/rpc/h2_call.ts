@@ -10,7 +10,7 @@ import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import type { Origin } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
-import type { Standing } from "../tls/door.ts";
+import type { Trust } from "../tls/acceptor.ts";
 import type { Status, TransportCall } from "./call_runner.ts";
 import { encodeStoreWait, TRACE_HEADER } from "./call_trace.ts";
 import type { Incoming, Outgoing } from "./chunks.ts";
@@ -75,7 +75,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
   readonly requests: MessagePull<unknown>;
   readonly out: MessagePush<unknown>;
   readonly channelId: string | undefined;
-  readonly standing: Standing;
+  readonly trust: Trust;
   readonly #stream: CallStream;
   readonly #origin: Origin;
   readonly #inbox: Inbox;
@@ -94,7 +94,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
     this.#stream = stream;
     this.#fields = fields;
     this.#origin = options.origin;
-    this.standing = options.origin.standing;
+    this.trust = options.origin.trust;
     this.channelId = fieldOf(fields, "channel-id");
     this.#inbox = new Inbox((bytes) => stream.consumed(bytes));
     this.requests = new MessagePull(this.#inbox, options.request);

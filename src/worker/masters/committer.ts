@@ -15,7 +15,7 @@ const IN_DOUBT_MAX = 10_000;
 const isRefusal = (error: unknown) =>
   isRockpoolError(error, "INVALID_ARGUMENT") || isRockpoolError(error, "NOT_FOUND");
 
-type Standing = {
+type WorkerState = {
   /** Throws when a written block must not be acknowledged any more. */
   readonly checkCommit: () => void;
   /** This worker's id; null unless a leader has answered it lately. */
@@ -28,13 +28,13 @@ export class Committer {
   readonly #onEvent: (event: DataEvent) => void;
   /** Blocks whose commit got no answer. */
   readonly #inDoubt = new BoundedMap<BlockId, true>(IN_DOUBT_MAX);
-  readonly #standing: Standing;
+  readonly #standing: WorkerState;
 
   constructor(
     store: BlockStore,
     leader: LeaderPort,
     onEvent: (event: DataEvent) => void,
-    standing: Standing,
+    standing: WorkerState,
   ) {
     this.#standing = standing;
     this.#store = store;

@@ -8,7 +8,7 @@ import type { Answer, Greeting, RefusalReason } from "../api/peer_transport.ts";
 import type { MembershipGate } from "./membership_gate.ts";
 import { IF_FOUNDED_ANEW } from "./quorum_watch.ts";
 
-export type DoorkeeperOptions = {
+export type GreetingHandlerOptions = {
   readonly onEvent: (event: JournalEvent) => void;
   /** A master with a fresh journal asks to become a member. */
   readonly onJoiner: (joiner: Greeting) => void;
@@ -29,14 +29,14 @@ function isJoiner({ standing, hasHistory, memberAsOf }: Greeting, { refusal }: A
 }
 
 export class GreetingHandler {
-  readonly #options: DoorkeeperOptions;
+  readonly #options: GreetingHandlerOptions;
   /**
    * The last reported problem, by address. Refused peers call again and again, but each problem is
    * reported once.
    */
   readonly #told = new Map<string, string>();
 
-  constructor(options: DoorkeeperOptions) {
+  constructor(options: GreetingHandlerOptions) {
     this.#options = options;
   }
 

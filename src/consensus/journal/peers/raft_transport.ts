@@ -12,7 +12,7 @@ import type { MemberId } from "../../../base/common/ids.ts";
 import { InvariantError } from "../../../base/common/invariant.ts";
 import { readSocket } from "../../../base/world/node_internals.ts";
 import type { World } from "../../../base/world/ports.ts";
-import { Door, type ServerTls, standingOf } from "../../../network/tls/door.ts";
+import { type ServerTls, TlsAcceptor, trustOf } from "../../../network/tls/acceptor.ts";
 import { NOBODY } from "../../raft/membership.ts";
 import type { Membership, Message, Position } from "../../raft/messages.ts";
 import type {
@@ -122,7 +122,7 @@ export class RaftTransport implements PeerTransport {
   readonly #seeds: Set<string>;
   #hasMembers = false;
   readonly #server: Server;
-  readonly #door: Door | null;
+  readonly #acceptor: TlsAcceptor | null;
   /** Folder of the certificates for calls to other masters. */
   readonly #dialTls: string | undefined;
   readonly #sockets = new Set<Socket>();
@@ -143,10 +143,10 @@ export class RaftTransport implements PeerTransport {
     this.#dialTls = tls?.isDialled === true ? tls.folder : undefined;
     const take = (socket: Socket) => this.#accept(socket);
     const onFailure = (remote: string, reason: string) => this.#complain(remote, reason);
-    this.#door = tls === undefined ? null : new Door({ tls, take, onFailure });
+    this.#acceptor = tls === undefined ? null : new TlsAcceptor({ tls, take, onFailure });
     this.#server = createServer({ noDelay: true }, (socket) => {
-      if (this.#door === null) take(socket);
-      else this.#door.admit(socket);
+      if (this.#acceptor === null) take(socket);
+      else this.#acceptor.admit(socket);
     });
     this.#want(NOBODY);
   }
@@ -297,9 +297,9 @@ export class RaftTransport implements PeerTransport {
       accepted.destroy();
       return;
     }
-    const standing = standingOf(accepted);
-    if (standing === "refused" || standing === "encrypted") {
-      this.#complain(remote, STRANGER[standing]);
+    const trust = trustOf(accepted);
+    if (trust === "refused" || trust === "encrypted") {
+      this.#complain(remote, STRANGER[trust]);
       accepted.on("error", () => {});
       accepted.destroy();
       return;
@@ -520,7 +520,7 @@ export class RaftTransport implements PeerTransport {
     for (const peer of this.#byAddress.values()) peer.link.close();
     for (const client of this.#checkpoints.values()) client.close();
     for (const socket of this.#sockets) socket.destroy();
-    this.#door?.close();
+    this.#acceptor?.close();
     await new Promise<void>((resolve) => {
       // It calls back with an error if it never listened, which does no harm.
       this.#server.close(() => resolve());

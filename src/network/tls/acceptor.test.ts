@@ -6,11 +6,11 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import { guard, type ServerTls, TlsAcceptor, trustOf } from "./acceptor.ts";
 import { askWeb } from "./ask_web.ts";
 import { TestCertificates } from "./certificate_fixture.ts";
 import { Certificates, certificatesIn } from "./certificates.ts";
 import { dial, tlsOptions } from "./dial.ts";
-import { Door, guard, type ServerTls, standingOf } from "./door.ts";
 
 const HOST = "127.0.0.1";
 let made: TestCertificates;
@@ -27,18 +27,18 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Answers each connection with its standing and the first bytes that it got. */
+/** Answers each connection with its trust and the first bytes that it got. */
 async function echo(tls: ServerTls) {
   const failures: string[] = [];
   const take = (socket: Socket) => {
     socket.on("error", () => {});
-    socket.once("data", (bytes: Buffer) => socket.end(`${standingOf(socket)} ${bytes}`));
+    socket.once("data", (bytes: Buffer) => socket.end(`${trustOf(socket)} ${bytes}`));
   };
-  const door = new Door({ tls, take, onFailure: (_, reason) => failures.push(reason) });
-  const server = createServer((socket) => door.admit(socket));
+  const acceptor = new TlsAcceptor({ tls, take, onFailure: (_, reason) => failures.push(reason) });
+  const server = createServer((socket) => acceptor.admit(socket));
   const port = await listen(server);
   const close = async () => {
-    door.close();
+    acceptor.close();
     server.close();
     await once(server, "close");
   };
@@ -152,20 +152,20 @@ test("guard() lets an HTTP server take http:// and https:// at one port", async 
     request.on("data", (bytes: Buffer) => {
       length += bytes.length;
     });
-    request.on("end", () => response.end(`${standingOf(request.socket)} ${length}`));
+    request.on("end", () => response.end(`${trustOf(request.socket)} ${length}`));
   });
-  const door = guard(server, { tls: { folder, isPlainServed: true }, protocols: ["http/1.1"] });
+  const acceptor = guard(server, { tls: { folder, isPlainServed: true }, protocols: ["http/1.1"] });
   const port = await listen(server);
   const limits = { timeoutMs: 10_000, bytesMax: 1000 };
   const body = "x".repeat(300_000);
-  for (const [tls, standing] of [
+  for (const [tls, trust] of [
     [undefined, "plain"],
     [folder, "member"],
   ] as const) {
     const answer = await askWeb({ host: HOST, port, path: "/", body, tls, ...limits });
-    assert.deepEqual(answer, { status: 200, text: `${standing} 300000` });
+    assert.deepEqual(answer, { status: 200, text: `${trust} 300000` });
   }
   server.close();
   server.closeAllConnections();
-  door.close();
+  acceptor.close();
 });

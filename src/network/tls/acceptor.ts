@@ -24,9 +24,9 @@ export type ServerTls = {
 };
 
 /** How far a server trusts the other end of a connection. */
-export type Standing = "plain" | "refused" | "encrypted" | "member";
+export type Trust = "plain" | "refused" | "encrypted" | "member";
 
-export type DoorOptions = {
+export type AcceptorOptions = {
   readonly tls: ServerTls;
   /** Protocols for ALPN. */
   readonly protocols?: readonly string[];
@@ -43,17 +43,17 @@ const HANDSHAKE_BYTE = 0x16;
 const PATIENCE_MS = 10_000;
 /** Connections that are not taken yet; the oldest is closed for the next one. */
 const WAITING_MAX = 256;
-const STANDING = Symbol("standing");
+const TRUST = Symbol("trust");
 
-type Marked = { [STANDING]?: Standing };
+type Marked = { [TRUST]?: Trust };
 
-/** The standing of a connection that came through a door; "plain" for others. */
-export function standingOf(socket: Duplex): Standing {
-  return (socket as Marked)[STANDING] ?? "plain";
+/** The trust of a connection that came through an acceptor; "plain" for others. */
+export function trustOf(socket: Duplex): Trust {
+  return (socket as Marked)[TRUST] ?? "plain";
 }
 
-export function withStanding<S extends Duplex>(socket: S, standing: Standing): S {
-  (socket as Marked)[STANDING] = standing;
+export function withTrust<S extends Duplex>(socket: S, trust: Trust): S {
+  (socket as Marked)[TRUST] = trust;
   return socket;
 }
 
@@ -71,15 +71,15 @@ function hasCertificate(socket: TLSSocket): boolean {
 
 const remoteOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress}:${remotePort}`;
 
-export class Door {
-  readonly #options: DoorOptions;
+export class TlsAcceptor {
+  readonly #options: AcceptorOptions;
   readonly #certificates: Certificates;
   /** Connections that are not taken yet, by address and port of the other end, oldest first. */
   readonly #waiting = new Map<string, Socket>();
   #server: Server | null = null;
   #identity: Identity | null = null;
 
-  constructor(options: DoorOptions) {
+  constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#certificates = certificatesIn(options.tls.folder);
   }
@@ -121,9 +121,9 @@ export class Door {
     this.#take(accepted, this.#options.tls.isPlainServed ? "plain" : "refused");
   }
 
-  #take(socket: Socket, standing: Standing): void {
+  #take(socket: Socket, trust: Trust): void {
     this.#waiting.delete(remoteOf(socket));
-    this.#options.take(withStanding(socket, standing));
+    this.#options.take(withTrust(socket, trust));
   }
 
   /** Takes new certificates into use. @returns false while there is none */
@@ -162,14 +162,14 @@ export class Door {
 }
 
 /** Lets a server of HTTP take encrypted connections, too. */
-export function guard(server: PlainServer, options: Omit<DoorOptions, "take">): Door {
+export function guard(server: PlainServer, options: Omit<AcceptorOptions, "take">): TlsAcceptor {
   // Their types differ by event.
   const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
   const take = (socket: Socket) => {
     for (const listener of listeners) listener.call(server, socket);
   };
-  const door = new Door({ ...options, take });
+  const acceptor = new TlsAcceptor({ ...options, take });
   server.removeAllListeners("connection");
-  server.on("connection", (socket: Socket) => door.admit(socket));
-  return door;
+  server.on("connection", (socket: Socket) => acceptor.admit(socket));
+  return acceptor;
 }
