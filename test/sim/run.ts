@@ -166,8 +166,8 @@ class Run {
           typeof value === "bigint" ? value.toString() : value,
         );
         this.scheduler.note(`${process.main.name} ${detail}`);
-        const isReign = event.kind === "roleChanged" && event.role === "leader";
-        this.nemesis.told(process.node, isReign ? "becameLeader" : event.kind);
+        const isLeading = event.kind === "roleChanged" && event.role === "leader";
+        this.nemesis.told(process.node, isLeading ? "becameLeader" : event.kind);
       },
       onEnded: (process, how) => {
         this.scheduler.note(`${process.main.name} ended: ${how}`);

@@ -272,7 +272,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     } else if (event.kind === "writableAgain") this.#readOnly = null;
     else if (event.kind === "fatal") {
       this.#started?.reject(new RockpoolError("INTERNAL", event.message, event.remedy));
-      this.#endReign();
+      this.#endLeadership();
       this.#end();
     }
     this.#options.onEvent(event);
@@ -291,14 +291,14 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   #onSoftState(softState: SoftState): void {
     const before = this.#softState;
     this.#softState = softState;
-    const isSameReign = softState.role === "leader" && softState.term === before.term;
-    if (!isSameReign) this.#endReign();
+    const isSameTerm = softState.role === "leader" && softState.term === before.term;
+    if (!isSameTerm) this.#endLeadership();
     for (const watcher of [...this.#leaderWatchers]) watcher(softState.leader);
     for (const watcher of [...this.#statusWatchers]) watcher();
   }
 
   /** Ends the leadership: informs the listeners and rejects everything that waits. */
-  #endReign(): void {
+  #endLeadership(): void {
     const term = this.#servingTerm;
     this.#servingTerm = null;
     if (term !== null) {
@@ -394,8 +394,8 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     this.#scheduleFlush();
     if (finished !== null) this.#thread?.post({ kind: "applied", index: finished, commandCount });
     const { role, term } = this.#softState;
-    const isReignBegun = role === "leader" && through.term === term;
-    if (isReignBegun && this.#servingTerm === null) this.#beginServing(term);
+    const hasTermBegun = role === "leader" && through.term === term;
+    if (hasTermBegun && this.#servingTerm === null) this.#beginServing(term);
   }
 
   /** A committed entry could not be applied. It must not be skipped, so this process ends. */
@@ -562,7 +562,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     this.#thread?.post({ kind: "close" });
     await closed;
     this.#end();
-    this.#endReign();
+    this.#endLeadership();
     await this.#thread?.abandon();
   }
 
@@ -589,6 +589,6 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   async abandon(): Promise<void> {
     this.#end();
     await this.#thread?.abandon();
-    this.#endReign();
+    this.#endLeadership();
   }
 }

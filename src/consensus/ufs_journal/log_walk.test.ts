@@ -51,7 +51,7 @@ function flip(shared: SharedObjects, name: string, at: number): void {
 }
 
 /** A log of 20 commands, of two leaderships: fences at 1 and 22. */
-async function twoReigns() {
+async function twoTerms() {
   const scene = masters();
   const { a, b } = scene;
   await a.lead();
@@ -94,14 +94,14 @@ test("a sound log is sound: single, merged, trimmed, with late fences", async ()
 });
 
 test("a listing that ends early does not pass for the end of the log", async (t) => {
-  const store = storeOf((await twoReigns()).shared);
+  const store = storeOf((await twoTerms()).shared);
   const list = store.list.bind(store);
   t.mock.method(store, "list", async (folder: string) => (await list(folder)).slice(0, 5));
   await assert.rejects(walked(store), { message: new RegExp(`${nameOf(10)}, but does not list`) });
 });
 
 test("entries and a checkpoint that come during a walk are no damage", async () => {
-  const { b, shared } = await twoReigns();
+  const { b, shared } = await twoTerms();
   const steps = new LogWalk({ store: storeOf(shared), identity, crc32c }).steps();
   await steps.next();
   await b.append("later");
@@ -110,7 +110,7 @@ test("entries and a checkpoint that come during a walk are no damage", async () 
 });
 
 test("a missing object is told of by the entries that it held; one that no checkpoint makes up for is damage", async () => {
-  const { a, shared } = await twoReigns();
+  const { a, shared } = await twoTerms();
   shared.objects.delete(nameOf(4));
   assert.match(
     one(problemsOf(await verify(shared))),
@@ -126,7 +126,7 @@ test("a missing object is told of by the entries that it held; one that no check
 });
 
 test("a damaged object is told of by name and entries, wherever the bit is", async () => {
-  const { shared } = await twoReigns();
+  const { shared } = await twoTerms();
   const sizeBytes = shared.objects.get(nameOf(4))?.length ?? 0;
   for (const at of [0, 9, 20, 30, 45, 60, 70, 77, 80, 85, 90, sizeBytes - 1]) {
     flip(shared, nameOf(4), at);
@@ -149,11 +149,11 @@ test("a damaged object is told of by name and entries, wherever the bit is", asy
 });
 
 test("an object of another journal, of another history, or under another name is told of", async () => {
-  const { shared } = await twoReigns();
+  const { shared } = await twoTerms();
   const real = shared.objects.get(nameOf(6)) ?? new Uint8Array();
   shared.objects.set(nameOf(6), shared.objects.get(nameOf(8)) ?? real);
   assert.match(one(problemsOf(await verify(shared))), /entry 8 in the place of 6/);
-  const other = await twoReigns();
+  const other = await twoTerms();
   shared.objects.set(nameOf(6), real);
   const { a } = masters();
   await a.lead();
@@ -180,7 +180,7 @@ test("an object of another journal, of another history, or under another name is
 });
 
 test("what is no part of the journal is told of, and is no damage", async () => {
-  const { shared } = await twoReigns();
+  const { shared } = await twoTerms();
   const root = nameOf(1).slice(0, 16);
   for (const name of ["log/notes.txt", "merged/5", "checkpoint/x", "passed/3-0000000000000000"])
     shared.create(`${root}/${name}`, new Uint8Array(3));
@@ -190,7 +190,7 @@ test("what is no part of the journal is told of, and is no damage", async () => 
 });
 
 test("a fence that was removed by hand is missed, single or merged, and behind what was trimmed", async () => {
-  const { a, b, shared } = await twoReigns();
+  const { a, b, shared } = await twoTerms();
   const fence = shared.objects.get(nameOf(22)) ?? new Uint8Array();
   await b.merge();
   shared.objects.delete(nameOf(22));
@@ -226,7 +226,7 @@ test("damage in a merged object is told of by the entries that only it holds", a
 });
 
 test("a checkpoint behind the end of the log is damage; what it makes superfluous is none", async () => {
-  const { a, shared } = await twoReigns();
+  const { a, shared } = await twoTerms();
   flip(shared, nameOf(4), 90);
   shared.create(a.log.checkpointName(30), new Uint8Array());
   assert.match(one(problemsOf(await verify(shared))), /^spare: .*0004 is damaged/);
@@ -359,7 +359,7 @@ test("a walk from an entry begins with the object that holds it, single or merge
 });
 
 test("a cut goes behind the last whole object, takes all that is later with it, and is not offered in history", async () => {
-  const { a, b, shared } = await twoReigns();
+  const { a, b, shared } = await twoTerms();
   const store = storeOf(shared);
   const sound = await cutBehind({ store, identity, crc32c });
   assert.equal(sound.damage, null);
@@ -382,7 +382,7 @@ test("a cut goes behind the last whole object, takes all that is later with it, 
   await b.catchUp();
   assert.deepEqual(b.end, c.end);
 
-  const merged = await twoReigns();
+  const merged = await twoTerms();
   await merged.a.merge();
   const range = [...merged.shared.objects.keys()].find((name) => name.includes("/merged/")) ?? "";
   flip(merged.shared, range, 300);
@@ -394,7 +394,7 @@ test("a local folder is checked as it is, with the content of its checkpoints", 
   const folder = mkdtempSync(join(tmpdir(), "log-walk-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const fileSystem = nodeFileSystem();
-  const { a, shared } = await twoReigns();
+  const { a, shared } = await twoTerms();
   const store = new LocalLogStore(join(folder, "journal"));
   for (const [name, bytes] of shared.objects) await store.create(name, bytes);
   const checkpoint = async (index: number, groupId: bigint, said = index) => {

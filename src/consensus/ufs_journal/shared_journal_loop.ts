@@ -221,7 +221,7 @@ export class SharedJournalLoop {
         this.#appender.troubleIsOver();
       } catch (error) {
         if (this.#leadership !== null) {
-          this.#endReign();
+          this.#endLeadership();
           waitMs = RETRY_MS_MIN;
           // Outages add up while the leaderships between them are short.
           const ledMs = clock.monotonicMs() - beganMs;
@@ -242,7 +242,7 @@ export class SharedJournalLoop {
         waitMs = Math.min(2 * waitMs, RETRY_MS_MAX);
       }
     }
-    this.#endReign();
+    this.#endLeadership();
   }
 
   #readiness(): Readiness {
@@ -270,7 +270,7 @@ export class SharedJournalLoop {
 
   #fail(error: unknown): void {
     this.#isClosed = true;
-    this.#endReign();
+    this.#endLeadership();
     this.#event(fatalEvent(error));
   }
 
@@ -400,7 +400,7 @@ export class SharedJournalLoop {
   #onDeposed(reason: string): void {
     const wasLeader = this.#leadership !== null;
     this.#choice = null;
-    this.#endReign();
+    this.#endLeadership();
     if (wasLeader) this.#event({ kind: "deposed", reason });
     this.#news.wake();
     this.#pauses.wake();
@@ -495,7 +495,7 @@ export class SharedJournalLoop {
     this.#deliver(index, epoch, [placeEntry(index)]);
   }
 
-  #endReign(): void {
+  #endLeadership(): void {
     if (this.#leadership !== null) this.#tracker.reachedEnd(this.#lastMs, null);
     this.#leadership = null;
     this.#announceAt = null;
@@ -509,7 +509,7 @@ export class SharedJournalLoop {
 
   /** Resigns although this master is chosen, so that the next candidate can lead. */
   #giveUp(why: string): void {
-    this.#endReign();
+    this.#endLeadership();
     this.#choice = null;
     this.#pauses.wake();
     this.#event({ kind: "deposed", reason: why });
@@ -519,8 +519,8 @@ export class SharedJournalLoop {
   // — proposals —
 
   #propose(request: Request): void {
-    const isOfReign = this.#leadership?.epoch === request.term;
-    if (!isOfReign) this.#post({ kind: "refused", requestId: request.requestId });
+    const isOfTerm = this.#leadership?.epoch === request.term;
+    if (!isOfTerm) this.#post({ kind: "refused", requestId: request.requestId });
     else {
       this.#proposals.push(request);
       this.#news.wake();

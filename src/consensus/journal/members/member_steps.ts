@@ -95,7 +95,7 @@ export class MemberSteps {
   /**
    * This master is not the leader any more. The next leader may still commit the proposed removals.
    */
-  reignEnded(error: () => RockpoolError): void {
+  leadershipEnded(error: () => RockpoolError): void {
     const removals = this.#removals;
     this.#removals = [];
     for (const { answer } of removals) answer(error());

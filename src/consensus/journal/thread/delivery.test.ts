@@ -55,7 +55,7 @@ class Rig {
   ownCount = 0;
   readonly #delivery = new Delivery((message) => this.#wire.push(message));
   readonly #proposals = new WaitingProposals<Uint8Array>();
-  #wire: (FromThread | { readonly kind: "reignEnded" })[] = [];
+  #wire: (FromThread | { readonly kind: "leadershipEnded" })[] = [];
   #term = 0;
   #isLeader = false;
   #committed = 0;
@@ -65,14 +65,14 @@ class Rig {
   do(next: Step): void {
     switch (next.kind) {
       case "lead":
-        this.#reign(true);
+        this.#setLeading(true);
         this.#append("noop", new Uint8Array(0));
         break;
       case "propose":
         this.#propose(next.count, next.areLarge ? APPLY_BYTES_MAX : 8);
         break;
       case "follow":
-        this.#reign(false);
+        this.#setLeading(false);
         this.log.length = Math.max(this.#committed, this.log.length - next.back);
         for (let left = next.count; left > 0; left--) this.#append("command", this.#bytes(8));
         break;
@@ -107,9 +107,9 @@ class Rig {
     return bytes;
   }
 
-  #reign(isLeader: boolean): void {
+  #setLeading(isLeader: boolean): void {
     this.#term += 1;
-    if (this.#isLeader) this.#wire.push({ kind: "reignEnded" });
+    if (this.#isLeader) this.#wire.push({ kind: "leadershipEnded" });
     this.#isLeader = isLeader;
   }
 
@@ -146,7 +146,7 @@ class Rig {
 
   #hear(): void {
     const message = this.#wire.shift();
-    if (message?.kind === "reignEnded")
+    if (message?.kind === "leadershipEnded")
       this.#proposals.rejectAll(() => new RockpoolError("UNAVAILABLE", "The leadership is over"));
     else if (message?.kind === "accepted")
       this.#proposals.accepted(message.requestId, message.firstIndex, message.term);

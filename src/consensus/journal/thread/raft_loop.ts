@@ -275,7 +275,7 @@ export class RaftLoop {
     const wasHeard = leaderBefore !== null && !wasLeader && leaderBefore !== softState.leader;
     const leaderSilenceMs = wasHeard ? this.#silenceMs(leaderBefore) : null;
     this.#softState = softState;
-    if (wasLeader && softState.role !== "leader") this.#members.reignEnded(notLeader);
+    if (wasLeader && softState.role !== "leader") this.#members.leadershipEnded(notLeader);
     this.#post({ kind: "softState", softState, leaderSilenceMs });
     const { role, term, leader } = softState;
     this.#event({ kind: "roleChanged", role, term, leaderAddress: this.#addressOf(leader) });
