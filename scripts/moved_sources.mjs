@@ -22,6 +22,8 @@ const MOVES = [
   ["src/ufs/lean_connection.ts", "src/ufs/http_connection.ts"],
   [/\bLeanConnections\b/g, "HttpPool"],
   [/\bLeanConnection\b/g, "BulkConnection"],
+  ["DEFAULT_PATIENCE", "DEFAULT_TIMEOUTS"],
+  ["patience: { helloMs", "timeouts: { helloMs"],
 ];
 
 export const followMoves = (source) =>

@@ -13,12 +13,12 @@ import type { RetryListener } from "../network/rpc/master_channel.ts";
 import type { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
-import type { CallOptions, Patience, ReplayMemory } from "./options.ts";
+import type { CallOptions, ConnectOptions, ReplayMemory, Timeouts } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
 import type { ChunkSize } from "./read/chunk_size.ts";
 import { addressKey, type Locality, type WorkerView } from "./workers/block_policy.ts";
 
-export const DEFAULT_PATIENCE: Patience = {
+export const DEFAULT_TIMEOUTS: Timeouts = {
   // Alluxio waits three minutes. Here a stalled reader can use other copies.
   streamStallMs: 30_000,
   // A worker's commit may have to wait for the election of a new leader.
@@ -30,6 +30,10 @@ export const DEFAULT_PATIENCE: Patience = {
   settleMs: 5000,
 };
 
+export function timeoutsOf(given: Pick<ConnectOptions, "timeouts" | "patience">): Timeouts {
+  return { ...DEFAULT_TIMEOUTS, ...given.patience, ...given.timeouts };
+}
+
 export type ClientContext = {
   readonly master: MasterClient;
   readonly quotas: Quotas;
@@ -40,7 +44,7 @@ export type ClientContext = {
   readonly liveness: WorkerLiveness<WorkerNetAddress>;
   readonly here: Locality;
   readonly random: Random;
-  readonly patience: Patience;
+  readonly timeouts: Timeouts;
   /** Default: that of the data plane. */
   readonly replayMemory?: ReplayMemory | undefined;
   /**

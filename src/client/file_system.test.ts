@@ -8,6 +8,7 @@ import { setTimeout } from "node:timers/promises";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
 import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
 import { READS_MAX, SMALL_FILES_MAX } from "../base/common/limits.ts";
+import { DEFAULT_TIMEOUTS, timeoutsOf } from "./context.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 import type { FileOutStream } from "./write/file_out_stream.ts";
 
@@ -33,7 +34,7 @@ async function setUp(
     masters: cluster.masters,
     hostName: "here",
     blockSizeBytes: 256 * KB,
-    patience: { workerSearchMs: 2000, workerAbsenceMs: 2000 },
+    timeouts: { workerSearchMs: 2000, workerAbsenceMs: 2000 },
     callTimeoutMs: 30_000,
     ...options,
   });
@@ -246,11 +247,11 @@ test("no block is read through a local worker of 0.4.0, which would fetch it aga
 });
 
 test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the message names block and file", async () => {
-  // Patience for workers that are away does not apply: a test that needs it all is stopped by the
+  // The wait for absent workers does not apply: a test that needs it all is stopped by the
   // runner's limit.
   const { cluster, files } = await setUp(
     {},
-    { patience: { workerSearchMs: 600_000, workerAbsenceMs: 600_000 } },
+    { timeouts: { workerSearchMs: 600_000, workerAbsenceMs: 600_000 } },
   );
   await files.writeFile("/f", "hello", { writeType: "MUST_CACHE" });
   const [block] = (await files.getStatus("/f")).blocks;
@@ -267,14 +268,19 @@ test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the mess
   }
 });
 
+test("timeouts are also taken under their former name", () => {
+  const given = { patience: { commitMs: 1, settleMs: 2 }, timeouts: { settleMs: 3 } };
+  assert.deepEqual(timeoutsOf(given), { ...DEFAULT_TIMEOUTS, commitMs: 1, settleMs: 3 });
+});
+
 test("a persisted file that is gone from the under store fails soon, and the message says so", async () => {
-  const patience = {
+  const timeouts = {
     streamStallMs: 5000,
     workerSearchMs: 1e9,
     workerAbsenceMs: 1e9,
     commitMs: 5000,
   };
-  const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { patience });
+  const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { timeouts });
   cluster.addUfsFile("/f", Buffer.from("bytes"), 256 * KB);
   const file = await files.openFile("/f");
   cluster.ufs.clear();
@@ -301,7 +307,7 @@ test("an open file whose block was evicted once the file was persisted is read f
 });
 
 test("a worker that ends a read early with OK is not taken for the end of the file", async () => {
-  const { cluster, files } = await setUp({}, { patience: { workerSearchMs: 100 } });
+  const { cluster, files } = await setUp({}, { timeouts: { workerSearchMs: 100 } });
   await files.writeFile("/f", randomBytes(100 * KB), { writeType: "MUST_CACHE" });
   cluster.worker("w1").endReadAfterBytes = 0;
   await assert.rejects(files.readFile("/f"), isError("UNAVAILABLE"));
@@ -354,7 +360,7 @@ test("many small writes at once arrive in their order", async () => {
 test("CACHE_THROUGH survives the loss of its cache, and MUST_CACHE fails when no worker has room", async () => {
   const { cluster, files } = await setUp(
     {},
-    { patience: { workerSearchMs: 100, workerAbsenceMs: 100 } },
+    { timeouts: { workerSearchMs: 100, workerAbsenceMs: 100 } },
   );
   cluster.worker("w1").capacityBytes = 1000;
   const bytes = randomBytes(600 * KB);
@@ -370,7 +376,7 @@ test("CACHE_THROUGH survives the loss of its cache, and MUST_CACHE fails when no
 test("CACHE_THROUGH does not wait for room on full workers, and uses one that has some", async () => {
   const { cluster, files } = await setUp(
     { workers: ["w1", "w2"] },
-    { hostName: "w1", patience: { workerSearchMs: 2 ** 30 } },
+    { hostName: "w1", timeouts: { workerSearchMs: 2 ** 30 } },
   );
   const [w1, w2] = [cluster.worker("w1"), cluster.worker("w2")];
   const bytes = randomBytes(100 * KB);
@@ -410,7 +416,7 @@ test("a worker that dies in that moment with a large file leaves the outcome ope
 });
 
 test("a name that others took in the under store is refused at once, and theirs stays", async () => {
-  const { cluster, files } = await setUp({}, { patience: { workerSearchMs: 2 ** 30 } });
+  const { cluster, files } = await setUp({}, { timeouts: { workerSearchMs: 2 ** 30 } });
   cluster.ufs.set("/ufs/taken", Buffer.from("theirs"));
   for (const writeType of ["THROUGH", "CACHE_THROUGH"] as const)
     await assert.rejects(

@@ -38,7 +38,7 @@ import { checked } from "./checked_options.ts";
 import { ClusterDefaults } from "./cluster_defaults.ts";
 import { connectMasters, connectWorkers, proofOf } from "./connection/connections.ts";
 import { mastersOf, type ZooKeeperAsker } from "./connection/find_masters.ts";
-import { type ClientContext, DEFAULT_PATIENCE, signalOf, WorkerDirectory } from "./context.ts";
+import { type ClientContext, signalOf, timeoutsOf, WorkerDirectory } from "./context.ts";
 import { appendChange, type Change, type Content, type Patch, patchChange } from "./edit/change.ts";
 import { type Edited, type EditOptions, editAtPath, FileEdit } from "./edit/file_edit.ts";
 import {
@@ -194,8 +194,8 @@ export class FileSystem {
       });
       const { clusterDefaults = true } = options;
       const given = { ...options, user: options.impersonate ?? user, clusterDefaults };
-      const { streamStallMs = DEFAULT_PATIENCE.streamStallMs } = options.patience ?? {};
-      const silenceMs = options.patience?.workerSilenceMs ?? streamStallMs;
+      const timeouts = timeoutsOf(options);
+      const silenceMs = timeouts.workerSilenceMs ?? timeouts.streamStallMs;
       return FileSystem.over(given, masterPort, connectWorkers({ auth, silenceMs }));
     });
   }
@@ -221,7 +221,7 @@ export class FileSystem {
       liveness: new WorkerLiveness(addressKey, (address) => workerPort.ping(address)),
       here,
       random,
-      patience: { ...DEFAULT_PATIENCE, ...options.patience },
+      timeouts: timeoutsOf(options),
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
       replayMemory: options.replayMemory,

@@ -7,13 +7,13 @@ import { READS_MAX } from "../base/common/limits.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 
 async function withCluster(
-  patience: ConnectOptions["patience"],
+  timeouts: ConnectOptions["timeouts"],
   work: (cluster: FakeCluster, files: FileSystem) => Promise<void>,
 ): Promise<void> {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   const files = await FileSystem.connect({
     ...{ masters: cluster.masters, hostName: "here" },
-    ...(patience === undefined ? {} : { patience }),
+    ...(timeouts === undefined ? {} : { timeouts }),
   });
   try {
     await work(cluster, files);

@@ -80,7 +80,9 @@ export type ConnectOptions = {
   readonly comparesWithStore?: boolean;
   /** This host's name as workers know it. Local workers are preferred. */
   readonly hostName?: string;
-  readonly patience?: Partial<Patience>;
+  readonly timeouts?: Partial<Timeouts>;
+  /** @deprecated The former name of `timeouts`. */
+  readonly patience?: Partial<Timeouts>;
   /**
    * For a program with a budget of its own: limits what writes keep beyond 4 MiB each, to send it
    * again if their worker is lost.
@@ -247,7 +249,7 @@ export type RemoveOptions = CallOptions &
  */
 export const STAYS = { ttlMs: -1 } as const;
 
-export type Patience = {
+export type Timeouts = {
   /** A stream to a worker without progress for this long is given up. */
   readonly streamStallMs: number;
   /** A worker that does not even answer pings for this long is left; default: `streamStallMs`. */

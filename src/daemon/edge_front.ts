@@ -22,7 +22,7 @@ import type { DaemonContext } from "./daemon.ts";
 import { LazyClient } from "./process_web.ts";
 
 /** Another worker must take over before the edge client gives up. */
-export const EDGE_CLIENT = { patience: { workerSilenceMs: 5000 } };
+export const EDGE_CLIENT = { timeouts: { workerSilenceMs: 5000 } };
 
 const crc: Crc = (bytes, seed) => dataPlane().kernel.crc32c(bytes, seed);
 

@@ -118,7 +118,7 @@ export class Connection {
       writeType: "MUST_CACHE",
       blockSizeBytes: BLOCK_SIZE_BYTES,
       // Longer than a restart of a worker. Longer waits would only shorten the history.
-      patience: { streamStallMs: 10_000, commitMs: 20_000, workerSearchMs: 20_000 },
+      timeouts: { streamStallMs: 10_000, commitMs: 20_000, workerSearchMs: 20_000 },
     });
   }
 

@@ -55,7 +55,7 @@ test("h2spec finds no fault", { skip: why !== null && !isRequired }, async () =>
       maxFrameSize: 128 * 1024,
       maxHeaderListSize: 16_384,
     },
-    patience: { helloMs: 60_000, frameMs: 60_000, keepalive: null, idleMs: 60_000 },
+    timeouts: { helloMs: 60_000, frameMs: 60_000, keepalive: null, idleMs: 60_000 },
     watchMs: 1000,
     onRequest: (stream) => ({
       fields: () => {},

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { DEFAULT_PATIENCE } from "../../src/client/context.ts";
+import { DEFAULT_TIMEOUTS } from "../../src/client/context.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
@@ -31,7 +31,7 @@ test("the leader leaves a suspended worker before edge clients give up", async (
     masters: [`http://localhost:${cluster.node("master", 1).webPort}`],
     token: (await cluster.cli("token", "add", "ann")).stdout.trim(),
     // More than the default, for busy machines.
-    budgetMs: (2 * DEFAULT_PATIENCE.streamStallMs) / 3,
+    budgetMs: (2 * DEFAULT_TIMEOUTS.streamStallMs) / 3,
   });
   const bytes = randomBytes(1000);
   const use = (folder: string) =>

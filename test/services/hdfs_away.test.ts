@@ -146,14 +146,14 @@ describe("a folder of HDFS that is away", {
     cluster.kill("master", await cluster.leader(), "SIGKILL");
     await files.getStatus("/old");
 
-    const patience = { workerSearchMs: 0 };
+    const timeouts = { workerSearchMs: 0 };
     // With one address there is no search for the leader, in which the time could end.
     const leader = [await cluster.leaderAddress()];
     const hasty = await FileSystem.connect({
       masters: leader,
       user,
       callTimeoutMs: 1000,
-      patience,
+      timeouts,
     });
     context.after(() => hasty.close());
     for (const folder of ["", "/m"]) {

@@ -20,10 +20,10 @@ import type {
   ReadHead,
 } from "../../src/front_ends/edge/words.ts";
 import { crcInTypeScript, crcOfModule } from "./crc.ts";
+import { type Deadline, deadlineOf } from "./deadline.ts";
 import { EdgeError, unavailable } from "./edge_error.ts";
 import { type Fetch, HttpTransport } from "./http_transport.ts";
 import { KnownCluster } from "./known_cluster.ts";
-import { type Patience, patienceOf } from "./patience.ts";
 import { type Head, type ReadOptions, ResumableRead } from "./resumable_read.ts";
 import { documentOf, failureOf, Session, type Socket } from "./session.ts";
 
@@ -87,8 +87,8 @@ const SOCKET_AT_REQUEST = 4;
 const DIRECT_REQUESTS_MAX = 16;
 const CLUSTERS_MAX = 100;
 
-/** An action on a connection to the leader. It is retried within the limits of `patience`. */
-type Work<T> = (session: Session, patience: Patience) => Promise<T>;
+/** An action on a connection to the leader. It is retried within the limits of `deadline`. */
+type Work<T> = (session: Session, deadline: Deadline) => Promise<T>;
 
 export class RockpoolClient {
   /** Statistics for users. */
@@ -142,20 +142,20 @@ export class RockpoolClient {
   }
 
   async status(path: string, signal?: AbortSignal): Promise<EdgeStatus> {
-    const patience = this.patience(signal);
+    const deadline = this.deadline(signal);
     try {
       for (let tries = 0; ; tries++)
         try {
           let status: EdgeStatus | Uint8Array | undefined;
           // Read to its end, so that the connection is kept.
-          for await (status of this.#ask<EdgeStatus>({ op: "status", path }, tries, patience));
+          for await (status of this.#ask<EdgeStatus>({ op: "status", path }, tries, deadline));
           if (status) return status as EdgeStatus; // no data follows a status
           throw unavailable(TOO_SHORT);
         } catch (error) {
-          await this.#pause(error, patience);
+          await this.#pause(error, deadline);
         }
     } finally {
-      patience.end();
+      deadline.end();
     }
   }
 
@@ -170,8 +170,8 @@ export class RockpoolClient {
 
   /** Opens a file or a range of it. A range may extend beyond the end. */
   async open(path: string, options: ReadOptions = {}): Promise<Opened> {
-    const patience = this.patience(options.signal);
-    const chunks = this.#read(path, options, patience);
+    const deadline = this.deadline(options.signal);
+    const chunks = this.#read(path, options, deadline);
     // The first value is always the head.
     const head = (await chunks.next()).value as Head;
     let rest: Uint8Array | undefined;
@@ -180,7 +180,7 @@ export class RockpoolClient {
       type: "bytes",
       start(controller) {
         // The stream fails at once, even if nobody is reading at the moment.
-        patience.gone.catch((reason) => {
+        deadline.gone.catch((reason) => {
           controller.error(reason);
           return chunks.return();
         });
@@ -202,7 +202,7 @@ export class RockpoolClient {
           byobRequest.respond(count);
         }
       },
-      cancel: (reason) => patience.abort(reason),
+      cancel: (reason) => deadline.abort(reason),
     });
     return { ...head, body };
   }
@@ -215,7 +215,7 @@ export class RockpoolClient {
   async read(path: string, options: ReadOptions = {}): Promise<Uint8Array<ArrayBuffer>> {
     let into = new Uint8Array(0);
     let at = 0;
-    for await (const item of this.#read(path, options, this.patience(options.signal)))
+    for await (const item of this.#read(path, options, this.deadline(options.signal)))
       if (item instanceof Uint8Array) {
         into.set(item, at);
         at += item.length;
@@ -237,12 +237,12 @@ export class RockpoolClient {
       const some = ranges.slice(from, from + RANGES_MAX);
       const request: EdgeRequest = { op: "readMany", ranges: some };
       let left = some.length;
-      await this.retried(async (session, patience) => {
-        for await (const frame of session.frames(request, this.#windowBytes, patience))
+      await this.retried(async (session, deadline) => {
+        for await (const frame of session.frames(request, this.#windowBytes, deadline))
           for (const [index, item] of itemsOf(frame)) {
             if (!into[from + index]) {
               left--;
-              patience.wait();
+              deadline.wait();
             }
             into[from + index] = item;
           }
@@ -254,8 +254,8 @@ export class RockpoolClient {
 
   /** Sends a request with a single answer. */
   call<T>(request: EdgeRequest, signal?: AbortSignal): Promise<T> {
-    return this.retried(async (session, patience) => {
-      for await (const frame of session.frames(request, 0, patience)) return documentOf<T>(frame);
+    return this.retried(async (session, deadline) => {
+      for await (const frame of session.frames(request, 0, deadline)) return documentOf<T>(frame);
       throw unavailable(TOO_SHORT); // the last frame should have been the answer
     }, signal);
   }
@@ -264,22 +264,27 @@ export class RockpoolClient {
    * Runs an action on a connection to the leader. Retries on another connection if that may help.
    * @param kept the time limit of the whole operation, if this action is only a part of it
    */
-  async retried<T>(work: Work<T>, signal?: AbortSignal, kept?: Patience): Promise<T> {
-    const patience = kept ?? this.patience(signal);
+  async retried<T>(work: Work<T>, signal?: AbortSignal, kept?: Deadline): Promise<T> {
+    const deadline = kept ?? this.deadline(signal);
     try {
       for (let tries = 0; ; tries++)
         try {
-          return await work(await this.#connect(patience, tries === 0), patience);
+          return await work(await this.#connect(deadline, tries === 0), deadline);
         } catch (error) {
-          await this.#pause(error, patience);
+          await this.#pause(error, deadline);
         }
     } finally {
-      if (!kept) patience.end();
+      if (!kept) deadline.end();
     }
   }
 
-  patience(signal?: AbortSignal): Patience {
-    return patienceOf(this.#options.budgetMs ?? 10_000, signal, () => {
+  /** @deprecated The former name of `deadline`. */
+  patience(signal?: AbortSignal): Deadline {
+    return this.deadline(signal);
+  }
+
+  deadline(signal?: AbortSignal): Deadline {
+    return deadlineOf(this.#options.budgetMs ?? 10_000, signal, () => {
       const session = this.#session;
       // A silent leader may have been replaced. If not, the search fails and the call stays.
       if (session && !session.failure && session.unansweredMs() > this.#hedgeMs)
@@ -298,7 +303,7 @@ export class RockpoolClient {
    * Returns a connection to the leader.
    * @param isEarly returns the first one that is being tried, so that a request joins its login
    */
-  async #connect({ signal, gone }: Patience, isEarly = false): Promise<Session> {
+  async #connect({ signal, gone }: Deadline, isEarly = false): Promise<Session> {
     signal.throwIfAborted();
     if (this.#closed) throw this.#closed;
     if (this.#session && !this.#session.failure) return this.#session;
@@ -310,7 +315,7 @@ export class RockpoolClient {
   }
 
   /** Sends a request by HTTP or WebSocket. Yields its result, and then its data. */
-  async *#ask<T>(request: object, tries: number, patience: Patience) {
+  async *#ask<T>(request: object, tries: number, deadline: Deadline) {
     const http = this.#http;
     const cluster = this.#cluster;
     const url = cluster.leader ?? cluster.masters[(tries >> 1) % cluster.masters.length];
@@ -318,17 +323,17 @@ export class RockpoolClient {
     const isFree = http && http.running.size < HTTP_CALLS_MAX && url && !cluster.isAvoided(url);
     if (isFree && !hasSession && tries % 2 === 0) {
       this.counts.connects ||= 1;
-      const findLeader = () => this.#connect(patience).then(() => this.#leader);
+      const findLeader = () => this.#connect(deadline).then(() => this.#leader);
       // HTTP goes on meanwhile, and for good if this address takes no WebSocket.
       if (this.#countRequest() >= this.#socketAtRequest) {
         this.#socketAtRequest *= 2;
         findLeader().catch(() => {});
       }
-      return yield* http.call<T>(url, request, patience.signal, findLeader);
+      return yield* http.call<T>(url, request, deadline.signal, findLeader);
     }
-    const session = await this.#connect(patience, tries < (http ? 2 : 1));
+    const session = await this.#connect(deadline, tries < (http ? 2 : 1));
     let at = 0;
-    for await (const frame of session.frames(request, this.#windowBytes, patience)) {
+    for await (const frame of session.frames(request, this.#windowBytes, deadline)) {
       const { type, argument, payload } = frame;
       if (type !== FRAME.data) {
         const result = documentOf<T & { readonly offset: number }>(frame);
@@ -358,28 +363,28 @@ export class RockpoolClient {
    * Waits before the next try. @throws the error when there is no further try
    * @param hasBegun a download that has begun waits for an overloaded master
    */
-  async #pause(error: unknown, patience: Patience, hasBegun = false): Promise<void> {
+  async #pause(error: unknown, deadline: Deadline, hasBegun = false): Promise<void> {
     const isHopeless = !(error instanceof EdgeError) || !RETRIED.test(error.status);
-    if (isHopeless || (error.isFinal && !hasBegun) || patience.signal.aborted) throw error;
+    if (isHopeless || (error.isFinal && !hasBegun) || deadline.signal.aborted) throw error;
     this.counts.retries++;
     if (/damaged$/.test(error.message)) this.counts.damaged++;
-    await patience.pause(error);
+    await deadline.pause(error);
   }
 
-  #read(path: string, options: ReadOptions, patience: Patience) {
+  #read(path: string, options: ReadOptions, deadline: Deadline) {
     const { follow = true, direct } = this.#options;
     const http = this.#http;
     const mayAsk = (count: number) => direct ?? (follow && count <= DIRECT_REQUESTS_MAX);
     const block =
       mayAsk(this.#requestCount) && http?.reachesWorkers
         ? (place: Place) =>
-            !this.#closed && mayAsk(this.#countRequest()) ? http.block(place, patience.signal) : []
+            !this.#closed && mayAsk(this.#countRequest()) ? http.block(place, deadline.signal) : []
         : undefined;
     return new ResumableRead(path, options, {
-      ask: (request, failures) => this.#ask<ReadHead>(request, failures, patience),
+      ask: (request, failures) => this.#ask<ReadHead>(request, failures, deadline),
       block,
-      pause: (error, hasBegun) => this.#pause(error, patience, hasBegun),
-    }).run(patience);
+      pause: (error, hasBegun) => this.#pause(error, deadline, hasBegun),
+    }).run(deadline);
   }
 
   /**

@@ -9,8 +9,8 @@
  */
 import type { EdgePlaces, EdgeStatus } from "../../src/front_ends/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
+import { deadlineOf } from "./deadline.ts";
 import { EdgeError } from "./edge_error.ts";
-import { patienceOf } from "./patience.ts";
 import { stretches } from "./stretch_body.ts";
 
 const STALL_MS = 3000;
@@ -92,17 +92,17 @@ class DirectRead {
     const { origin } = new URL(url);
     if (this.#unreachable.has(origin)) return;
     const { signal, stallMs = STALL_MS } = this.#options;
-    const patience = patienceOf(stallMs, signal);
+    const deadline = deadlineOf(stallMs, signal);
     let hasAnswered = false;
     try {
       const headers = { range: `bytes=${from}-${length - 1}` };
-      const fetched = fetch(`${url}&sums=1`, { headers, signal: patience.signal });
-      const { status, body } = await Promise.race([patience.gone, fetched]);
+      const fetched = fetch(`${url}&sums=1`, { headers, signal: deadline.signal });
+      const { status, body } = await Promise.race([deadline.gone, fetched]);
       hasAnswered = true;
       given.isTooLate = status === 403;
       if (body === null) return;
       if (status !== 206) return await body.cancel();
-      for await (const stretch of stretches(body, this.#client.crc, patience)) {
+      for await (const stretch of stretches(body, this.#client.crc, deadline)) {
         this.#counts.direct += stretch.length;
         yield stretch;
       }
@@ -112,7 +112,7 @@ class DirectRead {
       if (!hasAnswered) this.#unreachable.add(origin);
     } finally {
       // Ends the transfer if it is still running.
-      patience.abort();
+      deadline.abort();
     }
   }
 

@@ -8,9 +8,9 @@
 import { type Crc, PROTOCOL_VERSION } from "../../src/front_ends/edge/frame.ts";
 import { documentStretch, STRETCHES_TYPE } from "../../src/front_ends/edge/stretches.ts";
 import type { Place, SingleAnswer } from "../../src/front_ends/edge/words.ts";
+import { type Deadline, deadlineOf } from "./deadline.ts";
 import { EdgeError, errorOf, unavailable } from "./edge_error.ts";
 import type { KnownCluster } from "./known_cluster.ts";
-import { type Patience, patienceOf } from "./patience.ts";
 import { documentOf } from "./session.ts";
 import { stretches } from "./stretch_body.ts";
 
@@ -34,7 +34,7 @@ const WORKERS = "workers";
 
 export class HttpTransport {
   /** The time limits of running requests. */
-  readonly running = new Set<Patience>();
+  readonly running = new Set<Deadline>();
   readonly #options: HttpOptions;
 
   constructor(options: HttpOptions) {
@@ -60,7 +60,7 @@ export class HttpTransport {
   ): AsyncGenerator<T | Uint8Array, void, undefined> {
     const { cluster, crc, token, hedgeMs } = this.#options;
     const body = documentStretch({ version: PROTOCOL_VERSION, token, request }, crc);
-    const onWaiting = (waitedMs: number, { abort }: Patience) => {
+    const onWaiting = (waitedMs: number, { abort }: Deadline) => {
       if (Math.min(waitedMs, Date.now() - (cluster.heardMs.get(url) ?? 0)) < hedgeMs) return;
       findLeader().then(
         (leader) => leader === url || abort(unavailable("The master is silent")),
@@ -93,7 +93,7 @@ export class HttpTransport {
     const url = urls.find((one) => !cluster.isAvoided(new URL(one).origin));
     if (!url) return;
     const { origin } = new URL(url);
-    const onWaiting = (waitedMs: number, { abort }: Patience) => {
+    const onWaiting = (waitedMs: number, { abort }: Deadline) => {
       if (waitedMs > FIRST_ANSWER_HEDGES * hedgeMs && !cluster.heardMs.has(origin))
         abort(unavailable("The worker is silent"));
     };
@@ -108,20 +108,20 @@ export class HttpTransport {
     target: string,
     init: RequestInit & { readonly signal: AbortSignal },
     isAnswer: (response: Response) => boolean,
-    onWaiting: (waitedMs: number, patience: Patience) => void,
+    onWaiting: (waitedMs: number, deadline: Deadline) => void,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { fetch, cluster, crc, stallMs } = this.#options;
     const isWorker = !init.body;
     const targets = isWorker ? [target, WORKERS] : [target];
-    const patience: Patience = patienceOf(stallMs, init.signal, (ms) => onWaiting(ms, patience));
-    const { signal, gone } = patience;
+    const deadline: Deadline = deadlineOf(stallMs, init.signal, (ms) => onWaiting(ms, deadline));
+    const { signal, gone } = deadline;
     let response: Response | undefined;
     let isWhole = false;
-    this.running.add(patience);
+    this.running.add(deadline);
     try {
       response = await Promise.race([gone, fetch(url, { ...init, signal, redirect: "manual" })]);
       if (!response.body || !isAnswer(response)) throw unavailable(`HTTP ${response.status}`);
-      for await (const bytes of stretches(response.body, crc, patience)) {
+      for await (const bytes of stretches(response.body, crc, deadline)) {
         for (const one of targets) cluster.heardMs.set(one, Date.now());
         yield bytes;
       }
@@ -138,10 +138,10 @@ export class HttpTransport {
       // Network errors have different types in each runtime.
       throw error instanceof EdgeError ? error : unavailable(`${error}`);
     } finally {
-      this.running.delete(patience);
+      this.running.delete(deadline);
       // Aborting closes the connection.
-      if (isWhole) patience.end();
-      else patience.abort();
+      if (isWhole) deadline.end();
+      else deadline.abort();
     }
   }
 }

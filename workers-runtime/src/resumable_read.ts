@@ -4,8 +4,8 @@
  * @module
  */
 import type { Place, ReadHead, Selection } from "../../src/front_ends/edge/words.ts";
+import type { Deadline } from "./deadline.ts";
 import { EdgeError, unavailable } from "./edge_error.ts";
-import type { Patience } from "./patience.ts";
 
 export type ReadOptions = {
   readonly offset?: number;
@@ -66,21 +66,21 @@ export class ResumableRead {
   }
 
   /** Yields a description of the read first, and then the bytes. */
-  async *run(patience: Patience): AsyncGenerator<Head | Uint8Array, void, undefined> {
+  async *run(deadline: Deadline): AsyncGenerator<Head | Uint8Array, void, undefined> {
     try {
       for (let failures = 0; this.#at !== this.#end; )
         try {
           for await (const item of this.#request(failures)) {
-            patience.rest();
+            deadline.rest();
             yield item;
-            patience.wait();
+            deadline.wait();
           }
         } catch (error) {
           failures++;
           await this.#routes.pause(error, this.#end >= 0);
         }
     } finally {
-      patience.end();
+      deadline.end();
     }
   }
 

@@ -16,8 +16,8 @@ import {
   PROTOCOL_VERSION,
 } from "../../src/front_ends/edge/frame.ts";
 import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/front_ends/edge/words.ts";
+import type { Deadline } from "./deadline.ts";
 import { type EdgeError, errorOf, unavailable } from "./edge_error.ts";
-import type { Patience } from "./patience.ts";
 
 export type SessionOptions = {
   readonly hello: { readonly [key in Exclude<keyof Hello, "version">]: Hello[key] | undefined };
@@ -140,7 +140,7 @@ export class Session {
   async *frames(
     request: unknown,
     windowBytes: number,
-    { signal, gone }: Patience,
+    { signal, gone }: Deadline,
     begun?: (id: number) => void,
   ): AsyncGenerator<Frame, void, undefined> {
     const id = ++this.#lastId;

@@ -8,8 +8,8 @@ import {
   type Memory,
   STRETCH_HEADER_BYTES,
 } from "../../src/front_ends/edge/stretches.ts";
+import type { Deadline } from "./deadline.ts";
 import { unavailable } from "./edge_error.ts";
-import type { Patience } from "./patience.ts";
 
 /**
  * Reads into the given memory.
@@ -49,27 +49,27 @@ function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel()
 
 /**
  * Yields the verified stretches of a body.
- * @param patience limits each wait for bytes
+ * @param deadline limits each wait for bytes
  */
 export async function* stretches(
   body: ReadableStream<Memory>,
   crc: Crc,
-  patience: Patience,
+  deadline: Deadline,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { fill, cancel } = fillFrom(body);
   const reader = new ChecksummedChunkReader();
   // One listener for all reads: a race with `gone` would keep each result until the end.
   let fail: (reason: unknown) => void;
-  patience.gone.catch((reason) => fail?.(reason));
+  deadline.gone.catch((reason) => fail?.(reason));
   try {
     for (;;) {
-      patience.signal.throwIfAborted();
-      patience.wait();
+      deadline.signal.throwIfAborted();
+      deadline.wait();
       const filled = await new Promise<Memory>((resolve, reject) => {
         fail = reject;
         fill(reader.room()).then(resolve, reject);
       });
-      patience.rest();
+      deadline.rest();
       if (filled.length === 0) return;
       const stretch = reader.arrived(filled);
       if (stretch === null) continue;

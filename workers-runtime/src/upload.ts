@@ -4,8 +4,8 @@
  */
 import { FRAME } from "../../src/front_ends/edge/frame.ts";
 import type { EdgeStatus, Welcome } from "../../src/front_ends/edge/words.ts";
+import type { Deadline } from "./deadline.ts";
 import { EdgeError } from "./edge_error.ts";
-import type { Patience } from "./patience.ts";
 import { documentOf, NOTHING, type Session } from "./session.ts";
 
 export type Source = Uint8Array | ReadableStream<Uint8Array>;
@@ -33,7 +33,7 @@ export class Upload {
   /** The failure of the source, if that has ended it. */
   failure: { readonly error: unknown } | undefined;
   readonly #session: Session;
-  readonly #patience: Patience;
+  readonly #deadline: Deadline;
   readonly #frameBytes: number;
   #credit: number;
   #sentBytes = 0;
@@ -41,31 +41,31 @@ export class Upload {
   #isOver = false;
   #wake: (() => void) | undefined;
 
-  constructor(session: Session, { windowBytes, frameBytes }: Welcome, patience: Patience) {
+  constructor(session: Session, { windowBytes, frameBytes }: Welcome, deadline: Deadline) {
     this.#session = session;
-    this.#patience = patience;
+    this.#deadline = deadline;
     this.#frameBytes = frameBytes;
     this.#credit = windowBytes;
   }
 
   /** @param isProgress whether a measure of progress exceeds that of earlier tries */
   async run(request: object, source: Source, isProgress: (reached: number) => boolean) {
-    const patience = this.#patience;
+    const deadline = this.#deadline;
     const reader = source instanceof Uint8Array ? undefined : source.getReader();
     const pieces = reader ? framed(reader, this.#frameBytes) : [source as Uint8Array];
     const begun = (id: number) =>
       void this.#send(id, pieces).catch((error: unknown) => {
         this.failure = { error };
-        patience.abort(error);
+        deadline.abort(error);
       });
     /** A master also sends CREDIT, of 0, while it gets bytes over a slow link. */
     let creditCount = 0;
     try {
-      for await (const frame of this.#session.frames(request, 0, patience, begun)) {
+      for await (const frame of this.#session.frames(request, 0, deadline, begun)) {
         if (frame.type === FRAME.reply) return documentOf<EdgeStatus>(frame);
         this.#credit += frame.argument;
         this.#wake?.();
-        if (isProgress(this.#sentBytes + ++creditCount) && !this.#awaitsSource) patience.wait();
+        if (isProgress(this.#sentBytes + ++creditCount) && !this.#awaitsSource) deadline.wait();
       }
       throw new EdgeError("INTERNAL", "No answer to a write");
     } finally {
@@ -80,8 +80,8 @@ export class Upload {
     const setAwaiting = (awaits: boolean) => {
       if (Array.isArray(pieces) || this.#isOver) return;
       this.#awaitsSource = awaits;
-      if (awaits) this.#patience.rest();
-      else this.#patience.wait();
+      if (awaits) this.#deadline.rest();
+      else this.#deadline.wait();
     };
     setAwaiting(true);
     for await (let rest of pieces) {

@@ -21,22 +21,22 @@ export async function* watch(
   options: { readonly recursive?: boolean; readonly signal?: AbortSignal } = {},
 ): AsyncGenerator<EdgeEvent, void, undefined> {
   const { recursive = false, signal } = options;
-  const patience = client.patience(signal);
+  const deadline = client.deadline(signal);
   const missed: EdgeEvent = { kind: "missed", path };
   try {
     for (;;) {
       // Finds a master within the time limit, with retries.
-      patience.wait();
+      deadline.wait();
       const [session, frames] = await client.retried(
         async (found) => {
-          const those = found.frames({ op: "watch", path, recursive }, 0, patience);
+          const those = found.frames({ op: "watch", path, recursive }, 0, deadline);
           await those.next();
           return [found, those] as const;
         },
         signal,
-        patience,
+        deadline,
       );
-      patience.rest();
+      deadline.rest();
       const events = eventsOf(frames, missed);
       yield missed;
       const error = yield* events;
@@ -44,7 +44,7 @@ export async function* watch(
     }
   } finally {
     // Also ends the watch on the master.
-    patience.abort(undefined);
+    deadline.abort(undefined);
   }
 }
 

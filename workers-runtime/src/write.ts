@@ -67,8 +67,8 @@ export async function writeFile(
     if (isFurther) furthest = reached;
     return isFurther;
   };
-  const outcome = await client.retried(async (session, patience) => {
-    const welcome = await Promise.race([patience.gone, session.welcomed]);
+  const outcome = await client.retried(async (session, deadline) => {
+    const welcome = await Promise.race([deadline.gone, session.welcomed]);
     const isPlain = length !== undefined && ifMatch === undefined && !headers;
     if (!isPlain && !welcome.capabilities.includes("upload"))
       throw new EdgeError(
@@ -76,12 +76,12 @@ export async function writeFile(
         "This cluster takes no streams, conditions or headers in a write",
         "Upgrade it to 0.6.0",
       );
-    const upload = new Upload(session, welcome, patience);
+    const upload = new Upload(session, welcome, deadline);
     try {
       return await upload.run(request, source, isProgress);
     } catch (error) {
       if (upload.failure) return upload.failure;
-      const isTooLate = error === patience.signal.reason && !signal?.aborted;
+      const isTooLate = error === deadline.signal.reason && !signal?.aborted;
       if (!isRepeatable && (error === session.failure || isTooLate))
         throw new EdgeError("UNKNOWN", `Nobody says whether ${path} was written`, "Look for it");
       if (length === undefined) return { error }; // the stream is used up, so there is no retry

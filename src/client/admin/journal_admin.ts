@@ -31,7 +31,7 @@ export type AdminOptions = {
   readonly masters: readonly HostPort[];
   readonly auth: Credentials;
   /** How long a change may wait for a leader. */
-  readonly patienceMs: number;
+  readonly retryBudgetMs: number;
 };
 
 /** The answer of a master, or the reason why there is none. */
@@ -89,12 +89,12 @@ export class JournalAdminClient {
   readonly #masters: readonly RpcChannel[];
   readonly #leader: MasterChannel;
 
-  constructor({ masters, auth, patienceMs }: AdminOptions) {
+  constructor({ masters, auth, retryBudgetMs }: AdminOptions) {
     this.#masters = masters.map((address) => openChannel({ ...address, auth }));
     this.#leader = new MasterChannel({
       addresses: masters,
       auth,
-      retry: { baseMs: 20, maxMs: 200, budgetMs: patienceMs },
+      retry: { baseMs: 20, maxMs: 200, budgetMs: retryBudgetMs },
     });
   }
 

@@ -97,7 +97,7 @@ async function deriveOn(
   const { id, lengthBytes, base } = block;
   const what = `Writing block ${id} to worker ${addressKey(worker)}`;
   const bounded = <T>(step: Promise<T>) =>
-    context.liveness.unlessSilent(worker, within(step, context.patience.commitMs, what), mayLeave);
+    context.liveness.unlessSilent(worker, within(step, context.timeouts.commitMs, what), mayLeave);
   const opening = context.workerPort.bidi(worker, BlockEdits.methods.Derive, signal);
   try {
     const call = await bounded(opening);

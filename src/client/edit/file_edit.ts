@@ -137,11 +137,11 @@ export class FileEdit {
   }
 
   async #commit({ fileId, revision }: BeginEditResponse): Promise<void> {
-    const { master, patience } = this.#context;
+    const { master, timeouts } = this.#context;
     const waitMs = storesInUfs(this.#writeType) ? 0 : this.#persistWaitMs;
     const persistWaitMs = this.#writeType === "MUST_CACHE" || waitMs < 0 ? undefined : waitMs;
     const request = { fileId, revision, persistWaitMs };
-    const { fileInfo } = await master.operation(Commit, request, this.#signal, patience);
+    const { fileInfo } = await master.operation(Commit, request, this.#signal, timeouts);
     if (fileInfo !== undefined) this.#file = fileStatusOf(fileInfo);
   }
 
@@ -163,8 +163,8 @@ export class FileEdit {
 }
 
 /** For how long an edit is repeated after an error. */
-function retryMsOf({ patience }: ClientContext, { status }: RockpoolError): number {
-  const { workerSearchMs, workerAbsenceMs } = patience;
+function retryMsOf({ timeouts }: ClientContext, { status }: RockpoolError): number {
+  const { workerSearchMs, workerAbsenceMs } = timeouts;
   switch (status) {
     case "UNAVAILABLE":
     case "DEADLINE_EXCEEDED":

@@ -315,7 +315,7 @@ export class BlockReader {
     throwIfAborted(this.#signal);
     const isSlow = performance.now() - this.#progressMs > SLOW_MS;
     if (isSlow) this.#context.chunkSize.noteStall();
-    const { streamStallMs } = this.#context.patience;
+    const { streamStallMs } = this.#context.timeouts;
     for (const source of streams.cancelStalled(streamStallMs)) {
       const message = `Reading from worker ${keyOf(source)} took over ${streamStallMs} ms`;
       this.#leave(source, new RockpoolError("DEADLINE_EXCEEDED", message), streams.sources);
@@ -361,7 +361,7 @@ export class BlockReader {
       this.#progressMs = performance.now();
       return;
     }
-    const leftMs = this.#progressMs + (await this.#patienceMs(sourceCount)) - performance.now();
+    const leftMs = this.#progressMs + (await this.#timeoutMs(sourceCount)) - performance.now();
     const mayBeHidden = this.#isLost && !this.#isRefreshed;
     if (leftMs < 0 && !mayBeHidden) throw await this.#explained(this.#unreadable());
     if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
@@ -480,8 +480,8 @@ export class BlockReader {
   }
 
   /** How long to search when no worker is left to ask. */
-  async #patienceMs(sourceCount: number): Promise<number> {
-    const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
+  async #timeoutMs(sourceCount: number): Promise<number> {
+    const { workerSearchMs, workerAbsenceMs } = this.#context.timeouts;
     const normalMs = sourceCount === 0 && !this.#isRestarting ? workerAbsenceMs : workerSearchMs;
     if (isDamagedInStore(this.#lastFailure) && !this.#hasHope) return 0;
     if (this.#isGoneFromUfs) return Math.min(normalMs, GONE_MS);

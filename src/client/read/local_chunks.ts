@@ -33,7 +33,7 @@ export class LocalChunks implements ChunkStream {
 const CLOSED = new Error("the read has ended");
 
 async function* readFromDisk(
-  { localBlocks, patience, workerPort }: ClientContext,
+  { localBlocks, timeouts, workerPort }: ClientContext,
   address: WorkerNetAddress,
   { blockId = 0n, offset, length, promote }: BlockRequest,
   signal: AbortSignal,
@@ -48,7 +48,7 @@ async function* readFromDisk(
     for await (const bytes of localBlocks.read(path, { ...range, isInMemory }))
       yield dataPlane().pool.keep(bytes);
     call.end();
-    await within(call.responses.next(), patience.streamStallMs, `Closing block ${blockId}`);
+    await within(call.responses.next(), timeouts.streamStallMs, `Closing block ${blockId}`);
   } finally {
     call.cancel();
   }

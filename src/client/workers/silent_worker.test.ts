@@ -19,7 +19,7 @@ async function start(t: TestContext) {
     masters: cluster.masters,
     hostName: "near",
     writeType: "MUST_CACHE",
-    patience: { streamStallMs: NEVER_MS, commitMs: NEVER_MS },
+    timeouts: { streamStallMs: NEVER_MS, commitMs: NEVER_MS },
   });
   t.after(async () => {
     proxy.stop();

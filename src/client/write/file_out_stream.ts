@@ -276,7 +276,7 @@ export class FileOutStream extends Writable {
    */
   async #settle(): Promise<void> {
     if (this.#fate === "complete" || this.#isDetached) return;
-    const { settleMs } = this.#context.patience;
+    const { settleMs } = this.#context.timeouts;
     if (this.#isCompleting) await settlesWithin(this.#current, settleMs);
     if (this.#hasCompleted()) return;
     this.#writer.cancel();

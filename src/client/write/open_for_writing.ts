@@ -9,12 +9,12 @@ import type { CreatedFile, CreateFileOptions } from "../master_options.ts";
 import type { Signal } from "../ports.ts";
 
 export async function openForWriting(
-  { master, patience }: ClientContext,
+  { master, timeouts }: ClientContext,
   path: string,
   options: CreateFileOptions,
   signal: Signal,
 ): Promise<CreatedFile> {
-  const creation = master.createFile(path, options, signal, patience.settleMs);
+  const creation = master.createFile(path, options, signal, timeouts.settleMs);
   if (!options.isStaged) return creation;
   const created = await creation.catch((error: unknown) => {
     const metFile = isRockpoolError(error, "ALREADY_EXISTS") && !hasReason(error, "IS_DIRECTORY");

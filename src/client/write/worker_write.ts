@@ -118,7 +118,7 @@ export class WorkerWrite {
   }
 
   async #drain(): Promise<void> {
-    await this.#limited(this.#call.drained(), this.#context.patience.streamStallMs, "Sending");
+    await this.#limited(this.#call.drained(), this.#context.timeouts.streamStallMs, "Sending");
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -140,7 +140,7 @@ export class WorkerWrite {
     this.#isFinished = true;
     this.#call.send({ commitLength: this.#lengthBytes, ...(isWithFile ? { isWithFile } : {}) });
     this.#call.end();
-    return this.#limited(this.#ended, this.#context.patience.commitMs, "Committing");
+    return this.#limited(this.#ended, this.#context.timeouts.commitMs, "Committing");
   }
 
   /** Drops the written bytes. Does nothing after the end. */
@@ -388,7 +388,7 @@ export class PlacedWrite {
 
   /** Until when workers that have failed are tried again. */
   #searchEnd(failure: unknown): number {
-    const { workerSearchMs, fullCacheSearchMs = workerSearchMs } = this.#context.patience;
+    const { workerSearchMs, fullCacheSearchMs = workerSearchMs } = this.#context.timeouts;
     if (!isRockpoolError(failure, "RESOURCE_EXHAUSTED")) return performance.now() + workerSearchMs;
     return performance.now() + (this.#placement.isExtra ? 0 : fullCacheSearchMs);
   }
@@ -443,7 +443,7 @@ export class PlacedWrite {
   /** A worker that has not failed. Waits for one when there is none. */
   async #place(deadlineMs: number, last: unknown): Promise<WorkerNetAddress> {
     const { spaceBytes, isSpaceOptional, signal } = this.#placement;
-    const absentUntilMs = performance.now() + this.#context.patience.workerAbsenceMs;
+    const absentUntilMs = performance.now() + this.#context.timeouts.workerAbsenceMs;
     for (;;) {
       throwIfAborted(signal);
       if (this.#isCancelled) throw this.#cancelled();

@@ -46,7 +46,7 @@ export function contextWith(
       here: new Set(),
       random: { uint32: () => 0 },
     },
-    patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
+    timeouts: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
     workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
     liveness: new WorkerLiveness(addressKey, async () => {}),
     workerPort: { bidi },

@@ -23,7 +23,7 @@ async function writing(t: TestContext, { blockCount = 2, workerSearchMs = 0, isO
   }
   let retryCount = 0;
   const files = await FileSystem.connect({
-    ...{ masters: cluster.masters, blockSizeBytes: BLOCK, patience: { workerSearchMs } },
+    ...{ masters: cluster.masters, blockSizeBytes: BLOCK, timeouts: { workerSearchMs } },
     onRetry: () => void retryCount++,
   });
   t.after(() => files.close().then(() => cluster.stop()));
@@ -90,7 +90,7 @@ test("a worker is asked again after another one was waited for", async () => {
     master: { blockInfo: async () => ({ locations: [] }) },
     workerPort: { unary },
     liveness: new WorkerLiveness(addressKey, async () => {}),
-    patience: { workerSearchMs: Infinity },
+    timeouts: { workerSearchMs: Infinity },
     onRetry: () => {
       hasWaited = true;
     },

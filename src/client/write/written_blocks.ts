@@ -22,7 +22,7 @@ const ASKED_MAX = 100;
 /** Pause before a worker that did not answer is asked again. */
 const AGAIN_MS = 200;
 
-type Context = Pick<ClientContext, "master" | "workerPort" | "liveness" | "patience" | "onRetry">;
+type Context = Pick<ClientContext, "master" | "workerPort" | "liveness" | "timeouts" | "onRetry">;
 type Holder = { readonly address: WorkerNetAddress; blockIds: bigint[] };
 
 export class WrittenBlocks {
@@ -51,7 +51,7 @@ export class WrittenBlocks {
    * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when its worker stays away
    */
   async require(path: string, signal: Signal): Promise<void> {
-    const untilMs = performance.now() + this.#context.patience.workerSearchMs;
+    const untilMs = performance.now() + this.#context.timeouts.workerSearchMs;
     const holders = [...this.#holders.values()];
     const find = (holder: Holder) => this.#find(holder, path, untilMs, signal);
     // While one worker is waited for, another may lose its blocks.

@@ -24,6 +24,7 @@
 import type { LogIndex, MemberId, Term } from "../../base/common/ids.ts";
 import { invariant, unreachable } from "../../base/common/invariant.ts";
 import type { Random } from "../../base/world/ports.ts";
+import { ElectionTimeout } from "./election_timeout.ts";
 import { Leadership } from "./leadership.ts";
 import { RaftLog } from "./log.ts";
 import { checkHistory } from "./lost_commits.ts";
@@ -44,7 +45,6 @@ import {
   type SoftState,
 } from "./messages.ts";
 import { Outbox } from "./outbox.ts";
-import { Patience } from "./patience.ts";
 import { voteResult } from "./quorum.ts";
 import { isEmpty, ReadyDelta } from "./ready_delta.ts";
 import { checkConfig } from "./settings.ts";
@@ -70,7 +70,7 @@ export class RaftCore implements Raft {
   readonly #random: Random;
   readonly #log: RaftLog;
   readonly #outbox: Outbox;
-  readonly #patience: Patience;
+  readonly #electionTimeout: ElectionTimeout;
 
   #role: Role = { kind: "follower" };
   #term: Term;
@@ -100,7 +100,7 @@ export class RaftCore implements Raft {
     this.#random = random;
     this.#log = new RaftLog(storage, config.appliedIndex);
     this.#outbox = new Outbox(config.id);
-    this.#patience = new Patience(config);
+    this.#electionTimeout = new ElectionTimeout(config);
     this.#term = storage.hardState.term;
     this.#vote = storage.hardState.vote;
     invariant(this.#log.lastTerm <= this.#term, "no entry is newer than the term on disk");
@@ -121,7 +121,7 @@ export class RaftCore implements Raft {
   // — time —
 
   tick(): void {
-    this.#patience.tick();
+    this.#electionTimeout.tick();
     if (this.#role.kind === "leader") {
       if (!this.#role.leadership.tick()) this.#becomeFollower(this.#term, null);
       return;
@@ -139,7 +139,8 @@ export class RaftCore implements Raft {
 
   /** Silence after which this node campaigns, if it may. */
   #campaignTicks(): number {
-    const grace = this.#leader === null ? 0 : this.#patience.ticks - this.#config.electionTicksMin;
+    const grace =
+      this.#leader === null ? 0 : this.#electionTimeout.ticks - this.#config.electionTicksMin;
     return this.#electionTimeoutTicks + grace;
   }
 
@@ -248,7 +249,7 @@ export class RaftCore implements Raft {
       term: this.#term,
       log: this.#log,
       outbox: this.#outbox,
-      patience: this.#patience,
+      electionTimeout: this.#electionTimeout,
       supporters: new Set(granted),
     });
     this.#setRole({ kind: "leader", leadership });
@@ -331,7 +332,7 @@ export class RaftCore implements Raft {
   #isLoyal(request: VoteRequest): boolean {
     if (request.isTransfer || request.term === this.#term || this.#leader === null) return false;
     if (request.from === this.#leader) return false; // it campaigns, so it leads no more
-    return this.#role.kind === "leader" || this.#electionElapsedTicks < this.#patience.ticks;
+    return this.#role.kind === "leader" || this.#electionElapsedTicks < this.#electionTimeout.ticks;
   }
 
   /** Changes no state, since a pre-vote promises nothing; so nothing needs to be persisted. */
@@ -398,7 +399,7 @@ export class RaftCore implements Raft {
   #hearLeader(leader: MemberId): void {
     this.#seeLeader(leader);
     invariant(this.#role.kind !== "leader", "a leader hears no other leader in its term");
-    if (this.#leader === leader) this.#patience.heardAfter(this.#electionElapsedTicks);
+    if (this.#leader === leader) this.#electionTimeout.heardAfter(this.#electionElapsedTicks);
     this.#becomeFollower(this.#term, leader);
     this.#electionElapsedTicks = 0;
     this.#fastCampaignsLeft = 0;
@@ -534,7 +535,7 @@ export class RaftCore implements Raft {
   }
 
   pauseSeen(ticks: number): void {
-    this.#patience.heardAfter(ticks);
+    this.#electionTimeout.heardAfter(ticks);
   }
 
   #campaignSoon(ticksMin: number): void {

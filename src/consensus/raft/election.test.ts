@@ -446,8 +446,11 @@ test("earlier pauses prolong the patience with a silent leader, but not after it
         assert.equal(roles(cluster), "leader follower follower", `seed ${seed}, ${pauseTicks}`);
       }
       const ticks = replaced(cluster);
-      const patience = Math.min(250, Math.max(50, 3 * pauseTicks));
-      assert.ok(ticks >= patience - 10 && ticks <= patience + 3 * spread + 10, `${ticks} ticks`);
+      const electionTimeout = Math.min(250, Math.max(50, 3 * pauseTicks));
+      assert.ok(
+        ticks >= electionTimeout - 10 && ticks <= electionTimeout + 3 * spread + 10,
+        `${ticks} ticks`,
+      );
     }
     const warned = new Cluster({ voters: 3, seed, config: silence });
     warned.elect(1);

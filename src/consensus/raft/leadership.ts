@@ -11,6 +11,7 @@
  */
 import type { LogIndex, MemberId, Term } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
+import type { ElectionTimeout } from "./election_timeout.ts";
 import type { RaftLog } from "./log.ts";
 import { changeMembership, encodeMembership } from "./membership.ts";
 import type {
@@ -24,7 +25,6 @@ import type {
 } from "./messages.ts";
 import { NearestVoters } from "./nearest_voters.ts";
 import type { MessageBody, Outbox } from "./outbox.ts";
-import type { Patience } from "./patience.ts";
 import { Progress } from "./progress.ts";
 import { majorityValue, quorumSize } from "./quorum.ts";
 import { ReadQueue } from "./read_index.ts";
@@ -38,7 +38,7 @@ export type LeadershipOptions = {
   readonly term: Term;
   readonly log: RaftLog;
   readonly outbox: Outbox;
-  readonly patience: Patience;
+  readonly electionTimeout: ElectionTimeout;
   /** Nodes that granted a vote, which count as just heard. */
   readonly supporters: ReadonlySet<MemberId>;
 };
@@ -48,7 +48,7 @@ export class Leadership {
   readonly #term: Term;
   readonly #log: RaftLog;
   readonly #outbox: Outbox;
-  readonly #patience: Patience;
+  readonly #electionTimeout: ElectionTimeout;
   readonly #peers = new Map<MemberId, Progress>();
   readonly #reads = new ReadQueue();
   readonly #nearest: NearestVoters;
@@ -75,7 +75,7 @@ export class Leadership {
     this.#term = options.term;
     this.#log = options.log;
     this.#outbox = options.outbox;
-    this.#patience = options.patience;
+    this.#electionTimeout = options.electionTimeout;
     this.#nearest = new NearestVoters(options.config.heartbeatTicks);
     this.#thrift = new ThriftyAppends(options.config.heartbeatTicks);
     const index = this.#log.lastIndex + 1;
@@ -115,14 +115,14 @@ export class Leadership {
     }
     if (this.isOver) return false;
     const { electionTicksMin, electionTicksMax } = this.#config;
-    const timeoutTicks = this.#patience.ticks + electionTicksMax - electionTicksMin;
+    const timeoutTicks = this.#electionTimeout.ticks + electionTicksMax - electionTicksMin;
     if (this.#now - this.#graceBegin < timeoutTicks) return true;
     const heardQuorumAt = majorityValue(this.#membership.voters, (voter) =>
       voter === this.#config.id ? this.#now : this.#heardTick(voter),
     );
     const silenceTicks = this.#now - heardQuorumAt;
     if (silenceTicks < this.#quorumSilenceTicks)
-      this.#patience.heardAfter(this.#quorumSilenceTicks);
+      this.#electionTimeout.heardAfter(this.#quorumSilenceTicks);
     this.#quorumSilenceTicks = silenceTicks;
     return silenceTicks < timeoutTicks;
   }

@@ -233,7 +233,7 @@ export type RaftConfig = {
   readonly electionTicksMax: number;
   /**
    * Limits for the time that a leader, or a leader's quorum, may be silent before this counts as a
-   * failure. The current value depends on earlier pauses (`patience.ts`). By default
+   * failure. The current value depends on earlier pauses (`election_timeout.ts`). By default
    * electionTicksMin.
    */
   readonly silenceTicksMin?: number;

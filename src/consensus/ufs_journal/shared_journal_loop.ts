@@ -235,8 +235,8 @@ export class SharedJournalLoop {
         this.#appender.tell(error);
         this.#tracker.setFailing(true);
         failingSinceMs ??= clock.monotonicMs();
-        const isPatient = clock.monotonicMs() - failingSinceMs <= STEP_ASIDE_MS;
-        if (this.#choice !== null && !isPatient && this.#hasOthers())
+        const isInTime = clock.monotonicMs() - failingSinceMs <= STEP_ASIDE_MS;
+        if (this.#choice !== null && !isInTime && this.#hasOthers())
           this.#giveUp("it could not use the store");
         await this.#pauses.wait(waitMs);
         waitMs = Math.min(2 * waitMs, RETRY_MS_MAX);
@@ -546,9 +546,9 @@ export class SharedJournalLoop {
     const begin = this.#end.index + 1;
     const beganMs = world.clock.monotonicMs();
     const draft = log.compose(this.#end, leadership, entries, world.clock.wallMs());
-    const isPatient = () =>
+    const isInTime = () =>
       world.clock.monotonicMs() - beganMs <= STEP_ASIDE_MS || !this.#hasOthers();
-    const isWanted = () => this.#leadership === leadership && !this.#isClosed && isPatient();
+    const isWanted = () => this.#leadership === leadership && !this.#isClosed && isInTime();
     const outcome = await this.#appender.append(draft, isWanted);
     if (outcome.kind === "refused" || this.#leadership !== leadership) {
       // Deposed meanwhile. This master will read in the log whether the batch is there.

@@ -411,10 +411,10 @@ export class Session {
   }
 
   #giveUpWaiting(): void {
-    const patientSinceMs = this.#nowMs() - this.#handshake.timeoutMs;
-    const late = this.#waiting.filter(({ askedMs }) => askedMs < patientSinceMs);
+    const overdueBeforeMs = this.#nowMs() - this.#handshake.timeoutMs;
+    const late = this.#waiting.filter(({ askedMs }) => askedMs < overdueBeforeMs);
     if (late.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ askedMs }) => askedMs >= patientSinceMs);
+    this.#waiting = this.#waiting.filter(({ askedMs }) => askedMs >= overdueBeforeMs);
     for (const { reject, what } of late) reject(errorOf(-4, `${what} (${this.#why})`));
   }
 }

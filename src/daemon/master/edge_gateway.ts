@@ -47,7 +47,7 @@ function writerOptions({ configuration }: DaemonContext, { spare }: MemoryBudget
   const isChosen = configuration.setNames().includes(UserKeys.ufsTierEnabled.key);
   return {
     via: VIA,
-    patience: { ...EDGE_CLIENT.patience, fullCacheSearchMs: FULL_CACHE_SEARCH_MS },
+    timeouts: { ...EDGE_CLIENT.timeouts, fullCacheSearchMs: FULL_CACHE_SEARCH_MS },
     replayMemory: spare,
     defaults: isChosen ? {} : { mayOverflow: true },
   };

@@ -24,10 +24,10 @@ import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys } from "./key_order.ts";
 import { isDirectoryKey } from "./names.ts";
 import type { Written } from "./objects.ts";
-import { patiently } from "./patient_reply.ts";
 import { asksPrivate, encryptionOf } from "./protection.ts";
 import { partNumberOf } from "./read_object.ts";
 import { parameter } from "./request.ts";
+import { withKeepAlive } from "./slow_reply.ts";
 import { isUploadId, type Upload } from "./uploads.ts";
 import { copyOf, newAttributes, openSource } from "./write_object.ts";
 
@@ -103,7 +103,7 @@ export const copyPart: Handler = async (call) => {
     upload.checksum?.algorithm ??
     (isWhole && stored?.type === "FULL_OBJECT" ? stored.algorithm : DEFAULT_ALGORITHM);
   const { bytes, digests } = copyOf(source, { ...range, signal }, algorithm);
-  return patiently("CopyPartResult", async () => {
+  return withKeepAlive("CopyPartResult", async () => {
     await uploads.putPart(upload, number, bytes(), digests, signal);
     const { ChecksumType: _, ...checksum } = checksumElements(digests().checksum);
     return {
@@ -165,7 +165,7 @@ export const completeUpload: Handler = async (call) => {
       return failed(error);
     });
   };
-  return patiently("CompleteMultipartUploadResult", async () =>
+  return withKeepAlive("CompleteMultipartUploadResult", async () =>
     completed(call, await call.inTurn(`upload ${id}`, complete)),
   );
 };

@@ -39,10 +39,10 @@ import { invalidArgument, S3Error, s3ErrorOf } from "./errors.ts";
 import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
-import { patiently } from "./patient_reply.ts";
 import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
+import { withKeepAlive } from "./slow_reply.ts";
 import { exactAttributes } from "./stored_headers.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
@@ -300,7 +300,9 @@ export const copyObject: Handler = async (call) => {
     };
   };
   const retryIf = (error: unknown) => error instanceof Overtaken;
-  return patiently("CopyObjectResult", () => retry({ attemptsMax: CHANGED_TRIES, retryIf }, copy));
+  return withKeepAlive("CopyObjectResult", () =>
+    retry({ attemptsMax: CHANGED_TRIES, retryIf }, copy),
+  );
 };
 
 /** There is one version of each object, called "null". */

@@ -15,8 +15,8 @@ import { revisionOfRules } from "./config_reports.ts";
 import type { ConfigurationPort } from "./configuration_port.ts";
 
 /** Limit for the search for the leader in one heartbeat. */
-const PATIENCE_MS = 2000;
-const CALL = { deadlineMs: PATIENCE_MS };
+const TIMEOUT_MS = 2000;
+const CALL = { deadlineMs: TIMEOUT_MS };
 
 export type StandbyReporterOptions = {
   readonly masters: MasterChannelOptions["addresses"];
@@ -89,7 +89,7 @@ export class StandbyReporter {
 
   #leader(): MasterChannel {
     const { masters, inquire, auth } = this.#options;
-    const retry = { baseMs: 50, maxMs: 500, budgetMs: PATIENCE_MS };
+    const retry = { baseMs: 50, maxMs: 500, budgetMs: TIMEOUT_MS };
     this.#channel ??= new MasterChannel({ addresses: masters, inquire, auth, retry });
     return this.#channel;
   }

@@ -73,7 +73,7 @@ export class Http2Client {
           maxFrameSize: LONG_FRAME_BYTES,
           maxHeaderListSize: FIELDS_BYTES_MAX,
         },
-        patience: { helloMs: NEVER_MS, frameMs: NEVER_MS, keepalive, idleMs: NEVER_MS },
+        timeouts: { helloMs: NEVER_MS, frameMs: NEVER_MS, keepalive, idleMs: NEVER_MS },
         buffers,
         onRequest: () => null,
         onEstablished,

@@ -16,7 +16,7 @@ after(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-const PATIENCE: ListenerOptions["patience"] = {
+const TIMEOUTS: ListenerOptions["timeouts"] = {
   helloMs: 60_000,
   frameMs: 60_000,
   keepalive: null,
@@ -27,7 +27,7 @@ const PATIENCE: ListenerOptions["patience"] = {
 async function echo(options: Partial<ListenerOptions> = {}): Promise<[Http2Listener, number]> {
   const listener = new Http2Listener({
     connection: CONNECTION,
-    patience: PATIENCE,
+    timeouts: TIMEOUTS,
     watchMs: 5,
     onRequest(stream, fields) {
       stream.sendFields(RESPONSE, false);
@@ -175,13 +175,13 @@ test("a client that does not read blocks only itself, and its waiting data stays
 test("connections that are silent, or stop in the middle of a frame, are closed", async () => {
   const keepalive = { timeMs: 30, timeoutMs: 30 };
   const [listener, port] = await echo({
-    patience: { helloMs: 30, frameMs: 30, keepalive: null, idleMs: 60_000 },
+    timeouts: { helloMs: 30, frameMs: 30, keepalive: null, idleMs: 60_000 },
   });
   const silent = await raw(port, PREFACE.subarray(0, 10));
   const unfinished = await raw(port, Buffer.concat([HELLO, Buffer.from([0, 0, 99, 1, 4, 0, 0])]));
   await Promise.all([once(silent, "close"), once(unfinished, "close")]);
   await until(() => listener.connectionCount === 0);
-  const [, pinging] = await echo({ patience: { ...PATIENCE, keepalive } });
+  const [, pinging] = await echo({ timeouts: { ...TIMEOUTS, keepalive } });
   const gone = await raw(pinging, HELLO); // answers no PING
   const session = open(pinging);
   await once(gone, "close");
@@ -189,7 +189,7 @@ test("connections that are silent, or stop in the middle of a frame, are closed"
 });
 
 test("a connection without streams is drained after a while", async () => {
-  const [listener, port] = await echo({ patience: { ...PATIENCE, idleMs: 30 } });
+  const [listener, port] = await echo({ timeouts: { ...TIMEOUTS, idleMs: 30 } });
   const [errorCode] = await once(open(port), "goaway");
   assert.equal(errorCode, 0);
   await until(() => listener.connectionCount === 0);
@@ -197,7 +197,7 @@ test("a connection without streams is drained after a while", async () => {
 
 test("a connection whose presence was asked for outlasts an idle one", async () => {
   const [listener, port] = await echo({
-    patience: { ...PATIENCE, idleMs: 500 },
+    timeouts: { ...TIMEOUTS, idleMs: 500 },
     onRequest(stream, _fields, origin) {
       origin.presence();
       const end = () => stream.sendFields(RESPONSE, true);

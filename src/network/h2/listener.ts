@@ -14,7 +14,7 @@ export type ConnectionEventHandlers = Pick<SocketOptions, "onRequest" | "beforeP
   readonly onClose?: () => void;
 };
 
-export type ListenerOptions = Pick<SocketOptions, "connection" | "patience"> & {
+export type ListenerOptions = Pick<SocketOptions, "connection" | "timeouts"> & {
   /** How often the connections are checked for silent peers. */
   readonly watchMs: number;
   /** Left out: no connection is encrypted. */
@@ -103,13 +103,13 @@ export class Http2Listener {
 
   #accept(accepted: Socket): void {
     const options = this.#options;
-    const { connection, patience } = options;
+    const { connection, timeouts } = options;
     const { onRequest, beforePong, onClose } =
       "onConnection" in options ? options.onConnection(remoteOf(accepted)) : options;
     const socket: Http2Socket = new Http2Socket(
       accepted,
       {
-        ...{ connection, patience, onRequest, beforePong },
+        ...{ connection, timeouts, onRequest, beforePong },
         buffers: this.#buffers,
         onClose: () => {
           onClose?.();

@@ -65,7 +65,7 @@ export class SocketBuffers {
 }
 
 /** How long a peer may be silent, or make no progress. */
-export type Patience = {
+export type Timeouts = {
   /** From connecting to the first SETTINGS. */
   readonly helloMs: number;
   /** Without progress in a frame or header block that has begun. */
@@ -92,7 +92,7 @@ export type SocketOptions = {
   /** A PING is answered only after this has resolved. */
   readonly beforePong?: (() => Promise<void>) | undefined;
   readonly connection: ConnectionOptions;
-  readonly patience: Patience;
+  readonly timeouts: Timeouts;
   readonly buffers: SocketBuffers;
   readonly onRequest: (
     stream: Http2Stream,
@@ -311,7 +311,7 @@ export class Http2Socket implements ConnectionHandler {
   /** To be called regularly. Closes the connection when the peer is silent or makes no progress. */
   watch(nowMs: number): void {
     const { connection } = this;
-    const { helloMs, frameMs, keepalive, idleMs } = this.#options.patience;
+    const { helloMs, frameMs, keepalive, idleMs } = this.#options.timeouts;
     if (this.#hasHeard) {
       this.#hasHeard = false;
       this.#isPinged = false;

@@ -60,7 +60,7 @@ const REST_OF_READ = Promise.resolve();
 /** The windows, sizes and timeouts of a server's connections. */
 function serverLimits(
   options: Pick<RpcServerOptions, "windowBytes" | "keepalive">,
-): Pick<SocketOptions, "connection" | "patience"> {
+): Pick<SocketOptions, "connection" | "timeouts"> {
   const windowBytes = Math.max(options.windowBytes ?? 0, WINDOW_BYTES_DEFAULT);
   return {
     connection: {
@@ -74,7 +74,7 @@ function serverLimits(
       maxFrameSize: LONG_FRAME_BYTES,
       maxHeaderListSize: FIELDS_BYTES_MAX,
     },
-    patience: {
+    timeouts: {
       helloMs: HELLO_MS,
       frameMs: FRAME_MS,
       keepalive: options.keepalive ?? null,

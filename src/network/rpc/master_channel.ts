@@ -168,7 +168,7 @@ export class MasterChannel {
   ): Promise<S> {
     const encoded = { ...shape, request: ENCODED };
     let bytes = shape.request.encode(request);
-    const retries = this.#patience();
+    const retries = this.#newRetries();
     const ageMs = stopwatch();
     for (;;) {
       const index = this.#finder.leader ?? (await this.#find(retries, options.signal));
@@ -200,7 +200,7 @@ export class MasterChannel {
   ): AsyncGenerator<S> {
     const encoded = { ...shape, request: ENCODED };
     const bytes = shape.request.encode(request);
-    const retries = this.#patience();
+    const retries = this.#newRetries();
     for (;;) {
       const index = this.#finder.leader ?? (await this.#find(retries, options.signal));
       let hasBegun = false;
@@ -249,7 +249,7 @@ export class MasterChannel {
   /**
    * The time limit is longer once a leader has answered, so that a change of leader is waited out.
    */
-  #patience(): Retries {
+  #newRetries(): Retries {
     return new Retries(this.#isLed ? this.#retry : this.#firstRetry, performance.now());
   }
 

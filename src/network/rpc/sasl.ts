@@ -209,7 +209,7 @@ export class SaslAuthentication implements Authenticator {
     const { presence } = connection;
     let login: Login | null = null;
     let checks: NodeJS.Timeout | undefined;
-    const patience = setTimeout(() => end.abort(), this.#options.handshakeMs ?? HANDSHAKE_MS);
+    const timeout = setTimeout(() => end.abort(), this.#options.handshakeMs ?? HANDSHAKE_MS);
     try {
       for await (const message of endedBy(requests, end.signal)) {
         if (channelId !== null) throw unauthenticated(`Channel: ${channelId} is logged in already`);
@@ -220,7 +220,7 @@ export class SaslAuthentication implements Authenticator {
         const groups = this.#trustedGroups(message, proof);
         const caller = { ...admitted, ...named, ...(groups.length > 0 && { groups }), presence };
         login = { caller, usedMs: this.#options.nowMs(), end, proof };
-        clearTimeout(patience);
+        clearTimeout(timeout);
         if (proof !== null && loginTokenHash(proof.password) !== null)
           checks = setInterval(this.#proveAgain.bind(this, login), IDLE_PROOF_MS).unref();
         channelId = id;
@@ -233,7 +233,7 @@ export class SaslAuthentication implements Authenticator {
         out.send({ messageType: SaslMessageType.SUCCESS });
       }
     } finally {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       clearInterval(checks);
       connection.isEndedByUs = end.signal.aborted;
       this.#leave(peer, connection);

@@ -21,7 +21,7 @@ import { isGrpc, plainAnswer } from "./plain_answer.ts";
 import type { StreamCommands, StreamEvents } from "./thread_stream.ts";
 import { relayStream, ThreadStream } from "./thread_stream.ts";
 
-type Options = Pick<ListenerOptions, "connection" | "patience" | "watchMs" | "tls"> & {
+type Options = Pick<ListenerOptions, "connection" | "timeouts" | "watchMs" | "tls"> & {
   readonly messageBytesMax: number;
   /** By path, for the methods whose requests are chunks. */
   readonly chunkTags: ReadonlyMap<string, ChunkTag>;

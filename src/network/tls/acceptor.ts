@@ -40,7 +40,7 @@ export type AcceptorOptions = {
 
 const HANDSHAKE_BYTE = 0x16;
 /** Time limit for the first byte, and again for the handshake. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** Connections that are not taken yet; the oldest is closed for the next one. */
 const WAITING_MAX = 256;
 const TRUST = Symbol("trust");
@@ -94,7 +94,7 @@ export class TlsAcceptor {
     const [oldest] = this.#waiting.values();
     if (oldest !== undefined && this.#waiting.size >= waitingMax) oldest.destroy();
     this.#waiting.set(remote, accepted);
-    const timer = setTimeout(() => accepted.destroy(), PATIENCE_MS).unref();
+    const timer = setTimeout(() => accepted.destroy(), TIMEOUT_MS).unref();
     const ignore = () => undefined; // "close" follows
     accepted.on("error", ignore);
     accepted.once("close", () => {
@@ -147,7 +147,7 @@ export class TlsAcceptor {
       ...options,
       requestCert: true,
       rejectUnauthorized: false,
-      handshakeTimeout: PATIENCE_MS,
+      handshakeTimeout: TIMEOUT_MS,
       ...(protocols === undefined ? {} : { ALPNProtocols: [...protocols] }),
     });
     server.on("secureConnection", (socket) =>

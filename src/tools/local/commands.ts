@@ -101,7 +101,7 @@ Options
                      saved, and those of --store, except its keys`;
 
 /** Timeout for masters that hang, so that another one can still be stopped. */
-const ADMIN_PATIENCE_MS = 5000;
+const ADMIN_TIMEOUT_MS = 5000;
 
 function usageError(message: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", message, LOCAL_USAGE);
@@ -247,7 +247,7 @@ function adminOf(cluster: LocalCluster, nodes = cluster.nodes): JournalAdminClie
   return new JournalAdminClient({
     masters: masters.map(({ rpcPort }) => ({ host: HOST, port: rpcPort })),
     auth: { kind: "simple", user: userInfo().username, tls: dialTls(configuration) },
-    patienceMs: ADMIN_PATIENCE_MS,
+    retryBudgetMs: ADMIN_TIMEOUT_MS,
   });
 }
 

@@ -22,7 +22,7 @@ const LEADER_EVERY_ROUNDS = 20;
  */
 const TELL_DEATH_WITHIN_MS = 1500;
 /** After this time without a leader, although a majority runs, a message is printed once. */
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 const title = (node: LocalNode) => `${node.kind} ${node.number}`;
 
@@ -135,7 +135,7 @@ export class Narrator {
         break;
       }
       if (tookMs > TELL_DEATH_WITHIN_MS) this.#tellDeaths("nobody leads yet");
-      if (tookMs > PATIENCE_MS && !isTold && this.#hasQuorum()) {
+      if (tookMs > TIMEOUT_MS && !isTold && this.#hasQuorum()) {
         isTold = true;
         this.#say(`Nobody leads after ${tookMs} ms: the logs of the masters say why`);
       }

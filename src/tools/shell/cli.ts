@@ -365,7 +365,7 @@ async function runCommand(
 }
 
 /** Time after Ctrl-C until the command is abandoned, for example when it waits for a master. */
-const PATIENCE_MS = 1000;
+const TIMEOUT_MS = 1000;
 /** Longer than the client needs at most to find out the state of a file. */
 const CLEANUP_MS = 20_000;
 const LOOK_REMEDY = "Search for incomplete files with fs ls, and remove them";
@@ -382,9 +382,9 @@ function givenUp(console: Console, makesFiles: boolean): Promise<number> {
         ? reject(new RockpoolError("UNKNOWN", "The clean-up took too long", LOOK_REMEDY))
         : resolve(isInterrupted(console) ? EXIT_INTERRUPTED : EXIT_FAILED);
     onAbort(signal, () => {
-      setTimeout(giveUp, makesFiles ? CLEANUP_MS : PATIENCE_MS).unref();
+      setTimeout(giveUp, makesFiles ? CLEANUP_MS : TIMEOUT_MS).unref();
       const text = "Removing incomplete files; Ctrl-C again leaves them there\n";
-      if (makesFiles) setTimeout(() => console.err(text), PATIENCE_MS).unref();
+      if (makesFiles) setTimeout(() => console.err(text), TIMEOUT_MS).unref();
     });
   });
 }

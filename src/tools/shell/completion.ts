@@ -5,7 +5,7 @@
  * The script calls `completion words -- <line up to the cursor>`, which prints candidates for the
  * last word, one on each line, escaped for the shell. Candidates that can be continued end with "/"
  * or "=". The line `:files` means that the word is a local path, which the shell completes itself.
- * Paths in the cluster are queried with a time limit of {@link PATIENCE_MS}. Errors are never
+ * Paths in the cluster are queried with a time limit of {@link TIMEOUT_MS}. Errors are never
  * printed, since the user is typing a command.
  * @module
  */
@@ -27,7 +27,7 @@ import { type Console, EXIT_OK, say } from "./core/console.ts";
 import type { AskZooKeeper } from "./core/session.ts";
 import { didYouMean, nearest } from "./core/suggest.ts";
 
-const PATIENCE_MS = 1500;
+const TIMEOUT_MS = 1500;
 /** Maximum number of candidates. */
 const CANDIDATES_MAX = 500;
 const FILES = ":files";
@@ -275,9 +275,9 @@ async function withSession(
   const { Session } = await import("./core/session.ts");
   const quiet: Console = { ...console, err: () => {} };
   const session = new Session(quiet, properties, askZooKeeper);
-  session.limitPatience(PATIENCE_MS);
+  session.limitTimeout(TIMEOUT_MS);
   try {
-    return (await orTimeout(ask(session), PATIENCE_MS, { timers: backgroundTimers })) ?? [];
+    return (await orTimeout(ask(session), TIMEOUT_MS, { timers: backgroundTimers })) ?? [];
   } finally {
     await session.close();
   }

@@ -227,7 +227,7 @@ async function copyToHangingMaster(
   hangs: (cluster: FakeCluster, method: string, point: "came" | "done") => boolean,
 ) {
   const cluster = await startCluster(2);
-  const files = await FileSystem.connect({ masters: cluster.masters, patience: { settleMs: 100 } });
+  const files = await FileSystem.connect({ masters: cluster.masters, timeouts: { settleMs: 100 } });
   cleanups.push(() => files.close());
   const scene = stage();
   let release = () => {};

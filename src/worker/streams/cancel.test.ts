@@ -44,7 +44,7 @@ function chances(seed: number): (bound: number) => number {
   };
 }
 
-type Act = (channel: RpcChannel, n: number, patience: () => Promise<boolean>) => Promise<void>;
+type Act = (channel: RpcChannel, n: number, timeouts: () => Promise<boolean>) => Promise<void>;
 
 /** Client calls that ask `patience` between their steps, and cancel when it returns false. */
 function acts(fixture: Fixture): readonly Act[] {
@@ -56,22 +56,22 @@ function acts(fixture: Fixture): readonly Act[] {
   });
   const writing =
     (command: (n: number) => object): Act =>
-    async (channel, n, patience) => {
+    async (channel, n, timeouts) => {
       const call = await channel.bidi(writeBlockShape);
       call.send({ command: command(n), isCommitExplicit: true });
       for (let at = 0; at < lengthBytes; at += CHUNK_BYTES) {
-        if (!(await patience())) return call.cancel();
+        if (!(await timeouts())) return call.cancel();
         call.send({ chunk: { data: contents[n]?.subarray(at, at + CHUNK_BYTES) } });
       }
-      if (!(await patience())) return call.end();
+      if (!(await timeouts())) return call.end();
       call.send({ commitLength: lengthBytes });
       call.end();
-      if (!(await patience())) return call.cancel();
+      if (!(await timeouts())) return call.cancel();
       for await (const _ of call.responses);
     };
   const reading =
     (isInUfs: boolean): Act =>
-    async (channel, n, patience) => {
+    async (channel, n, timeouts) => {
       const call = await channel.bidi(methods.ReadBlock);
       const from = isInUfs ? 0 : 500;
       call.send({
@@ -85,7 +85,7 @@ function acts(fixture: Fixture): readonly Act[] {
         const data = chunk?.data ?? Buffer.alloc(0);
         assert.equal(Buffer.compare(data, contents[n]?.subarray(at, at + data.length) ?? data), 0);
         at += data.length;
-        if (await patience()) continue;
+        if (await timeouts()) continue;
         if (at % 2 === 0) call.cancel();
         else call.end();
         return;
@@ -101,23 +101,23 @@ function acts(fixture: Fixture): readonly Act[] {
     })),
     reading(false),
     reading(true),
-    async (channel, n, patience) => {
+    async (channel, n, timeouts) => {
       const call = await channel.bidi(methods.CreateLocalBlock);
       call.send({ blockId: id(n), spaceToReserve: CHUNK_BYTES });
       // The test does not cancel before the file is complete. In Alluxio's protocol a half-close
       // commits the block, and on Node the server cannot always tell a cancel from a half-close.
       const { value } = await call.responses.next();
       appendFileSync(value?.path ?? "", contents[n] ?? "");
-      if (!(await patience())) return call.cancel();
+      if (!(await timeouts())) return call.cancel();
       call.end();
-      if (!(await patience())) return call.cancel();
+      if (!(await timeouts())) return call.cancel();
       for await (const _ of call.responses);
     },
-    async (channel, n, patience) => {
+    async (channel, n, timeouts) => {
       const call = await channel.bidi(methods.OpenLocalBlock);
       call.send({ blockId: id(n) });
       await call.responses.next();
-      if (await patience()) call.end();
+      if (await timeouts()) call.end();
       else call.cancel();
     },
   ];
@@ -140,7 +140,7 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
     });
     for (let step = 0; step < 15; step++) {
       let left = chance(8);
-      const patience = async () => {
+      const timeouts = async () => {
         for (let turns = chance(40); turns > 0; turns--) await setImmediate();
         return left-- > 0;
       };
@@ -148,7 +148,7 @@ async function cancelAtAnyMoment(fixture: Fixture, seed: number): Promise<void> 
         await all[chance(3) === 0 ? chance(all.length) : 1]?.(
           channel,
           chance(contents.length),
-          patience,
+          timeouts,
         );
       } catch (error) {
         assert.ok(isRockpoolError(error) && EXPECTED.includes(error.status), String(error));

@@ -7,7 +7,7 @@
 import type { Timer, Timers } from "../../../base/world/ports.ts";
 
 /** The longest time that a message waits for others. */
-const PATIENCE_MS = 10;
+const LINGER_MS = 10;
 
 export type WireOptions<M> = {
   /** Left out: a message that may wait does so without a limit. */
@@ -22,7 +22,7 @@ export class Wire<M> {
   readonly #options: WireOptions<M>;
   #messages: M[] = [];
   #isFlushDue = false;
-  #patience: Timer | null = null;
+  #linger: Timer | null = null;
 
   constructor(options: WireOptions<M>) {
     this.#options = options;
@@ -32,7 +32,7 @@ export class Wire<M> {
     this.#messages.push(message);
     if (this.#isFlushDue) return;
     const { timers, mayWait } = this.#options;
-    if (mayWait(message)) this.#patience ??= timers?.after(PATIENCE_MS, () => this.flush()) ?? null;
+    if (mayWait(message)) this.#linger ??= timers?.after(LINGER_MS, () => this.flush()) ?? null;
     else {
       this.#isFlushDue = true;
       queueMicrotask(() => this.flush());
@@ -42,8 +42,8 @@ export class Wire<M> {
   /** Sends the gathered messages now. */
   flush(): void {
     this.#isFlushDue = false;
-    this.#patience?.cancel();
-    this.#patience = null;
+    this.#linger?.cancel();
+    this.#linger = null;
     if (this.#messages.length === 0) return;
     const messages = this.#messages;
     this.#messages = [];

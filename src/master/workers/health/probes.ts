@@ -73,18 +73,18 @@ export async function probeLink(
 
 /**
  * Whether a store answers a witness, but the suspect neither before nor after that.
- * @param patienceMs how long the suspect has at least, each time
+ * @param timeoutMs how long the suspect has at least, each time
  */
-export async function isCutOff(probe: Probe, place: StorePlace, patienceMs: number) {
+export async function isCutOff(probe: Probe, place: StorePlace, timeoutMs: number) {
   const { calls, suspect, witnesses } = probe;
   const { clock, timers } = probe.world;
   if (witnesses.length === 0) return false;
   const first = calls.reachesStore(suspect, place);
-  if (await orTimeout(first, patienceMs, { timers })) return false;
+  if (await orTimeout(first, timeoutMs, { timers })) return false;
   const begunMs = clock.monotonicMs();
   if (!(await isAnyTrue(witnesses.map((one) => calls.reachesStore(one, place))))) return false;
   await calls.ping(suspect); // a slow link delays its answers, too
-  const limitMs = Math.max(patienceMs, OUTLIER_FACTOR * (clock.monotonicMs() - begunMs));
+  const limitMs = Math.max(timeoutMs, OUTLIER_FACTOR * (clock.monotonicMs() - begunMs));
   const second = calls.reachesStore(suspect, place);
   return !(await orTimeout(isAnyTrue([first, second]), limitMs, { timers }));
 }

@@ -35,7 +35,7 @@ import {
 
 const WITNESSES_MAX = 3;
 /** An upload may queue its worker's other requests for seconds. */
-const STORE_PATIENCE_MS = { read: 600, upload: 3000 };
+const STORE_TIMEOUT_MS = { read: 600, upload: 3000 };
 /** Each review looks at all workers. */
 const REVIEW_EVERY_MS = 200;
 const SUSPICION_TTL_MS = 2000;
@@ -156,7 +156,7 @@ export class WorkerHealth {
     if (nowMs >= this.#reviewAtMs) this.#review();
   }
 
-  suspectStore(id: WorkerId, place: StorePlace, use: keyof typeof STORE_PATIENCE_MS): void {
+  suspectStore(id: WorkerId, place: StorePlace, use: keyof typeof STORE_TIMEOUT_MS): void {
     const { stores } = this.#checksOf(id);
     const check = stores.get(place.mountId)?.check ?? new Check();
     const worker = check.isDue(this.#nowMs) && this.#live().find((one) => one.id === id);
@@ -166,7 +166,7 @@ export class WorkerHealth {
     // Not all who may read the report may see the file's name.
     const store = /^[\w+.-]+:\/\/[^/]+/.exec(place.ufsPath)?.[0] ?? "a mounted folder";
     const text = `it cannot reach ${store}, which other workers can`;
-    void isCutOff(this.#probeOf(worker), place, STORE_PATIENCE_MS[use]).then((isCut) =>
+    void isCutOff(this.#probeOf(worker), place, STORE_TIMEOUT_MS[use]).then((isCut) =>
       this.#end(check, isCut ? text : null),
     );
   }

@@ -208,7 +208,7 @@ async function* metrics({ session, given, runOwn }: About): AsyncGenerator<Item>
   yield item("metrics/leader.txt", await runOwn(["fsadmin", "report", "metrics"]));
   const found: (readonly [string, string, number])[] = [];
   try {
-    session.limitPatience(ASK_MS);
+    session.limitTimeout(ASK_MS);
     const files = await session.files();
     const { leaderAddress, webPort } = await files.clusterInfo();
     found.push(["master", leaderAddress.replace(/:\d+$/, ""), webPort]);

@@ -28,7 +28,7 @@ const REPORT_WITHIN_MS = 5000;
 
 /** Runs a report. Without a leader it fails soon, and shows the state of each master. */
 async function reporting(session: Session, act: () => Promise<void>): Promise<number> {
-  session.limitPatience(REPORT_WITHIN_MS);
+  session.limitTimeout(REPORT_WITHIN_MS);
   try {
     await act();
     return EXIT_OK;

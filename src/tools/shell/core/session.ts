@@ -54,7 +54,7 @@ const NO_MASTERS =
   "No masters are configured here: set ALLUXIO_CONF_DIR to the conf folder of the cluster";
 
 /** Timeout for commands that change the journal, so that a missing leader is reported soon. */
-const ADMIN_PATIENCE_MS = 10_000;
+const ADMIN_TIMEOUT_MS = 10_000;
 
 /**
  * Asks ZooKeeper for the masters, with the leader first.
@@ -116,7 +116,7 @@ export class Session {
   #admin: Promise<JournalAdminClient> | null = null;
   readonly #notices: NodeJS.Timeout[] = [];
   readonly #closed = new AbortController();
-  #patienceMs: number | null = null;
+  #retryBudgetMs: number | null = null;
   #storeToldMs: number | null = null;
   #login: SavedLogin | null = null;
 
@@ -239,9 +239,9 @@ export class Session {
   }
 
   /** Limits the timeout of later calls, for commands whose result is useful only at once. */
-  limitPatience(limitMs: number): void {
+  limitTimeout(limitMs: number): void {
     const configured = this.configuration.get(UserKeys.rpcRetryMaxDuration);
-    this.#patienceMs = Math.min(limitMs, configured);
+    this.#retryBudgetMs = Math.min(limitMs, configured);
   }
 
   /** Clients that are created later log in like this, whatever the configuration says. */
@@ -292,7 +292,7 @@ export class Session {
     if (known !== undefined) return known;
     const { FileSystem } = await import("../../../client/file_system.ts");
     const { configuration } = this;
-    const callTimeoutMs = this.#patienceMs ?? configuration.get(UserKeys.rpcRetryMaxDuration);
+    const callTimeoutMs = this.#retryBudgetMs ?? configuration.get(UserKeys.rpcRetryMaxDuration);
     const client = FileSystem.connect({
       masters:
         place.kind === "addresses"
@@ -379,7 +379,7 @@ export class Session {
     return new JournalAdminClient({
       masters: await this.masterAddresses(),
       auth: credentialsFor(configuration),
-      patienceMs: Math.min(ADMIN_PATIENCE_MS, configuration.get(UserKeys.rpcRetryMaxDuration)),
+      retryBudgetMs: Math.min(ADMIN_TIMEOUT_MS, configuration.get(UserKeys.rpcRetryMaxDuration)),
     });
   }
 

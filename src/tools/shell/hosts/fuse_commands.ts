@@ -87,7 +87,7 @@ type Wanted = { readonly folder: string; readonly path: string };
 async function wantedOf(session: Session, [path, folder]: readonly string[]): Promise<Wanted> {
   const { configuration } = session;
   const given = path ?? configuration.get(MountKeys.mountedPath);
-  session.limitPatience(ANSWER_WITHIN_MS);
+  session.limitTimeout(ANSWER_WITHIN_MS);
   const { files, path: wanted } = await session.open(given);
   const status = await files.getStatus(wanted, { signal: session.console.signal });
   if (!status.isDirectory)

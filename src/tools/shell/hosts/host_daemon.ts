@@ -265,13 +265,13 @@ export class HostDaemon {
       host: bound === "0.0.0.0" ? "localhost" : bound,
       port: configuration.get(MasterKeys.rpcPort),
     };
-    const patienceMs = ASK_TIMEOUT_MS;
+    const limitMs = ASK_TIMEOUT_MS;
     const admin = new JournalAdminClient({
       masters: masterRpcAddresses(configuration),
       auth,
-      patienceMs,
+      limitMs,
     });
-    const own = new JournalAdminClient({ masters: [self], auth, patienceMs });
+    const own = new JournalAdminClient({ masters: [self], auth, limitMs });
     try {
       await prepareStop({ admin, own, isForced, say: (line) => say(this.#console, line) });
     } finally {

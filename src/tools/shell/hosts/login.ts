@@ -24,7 +24,7 @@ import type { Session } from "../core/session.ts";
 const DAY_MS = 86_400_000;
 const DAYS_MAX = 36_500;
 const DEFAULT_DAYS = "90";
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** Parses the option --days. @throws RockpoolError INVALID_ARGUMENT */
 export function lifeOf(days: string): number {
@@ -111,7 +111,7 @@ export const login: Command = {
     const lifeMs = lifeOf(given.value("days") ?? DEFAULT_DAYS);
     const user = given.positional[0] ?? loginOf(configuration).user;
     const secret = isHostOfCluster(tls) ? "" : await secretFrom(session, user);
-    session.limitPatience(PATIENCE_MS);
+    session.limitTimeout(TIMEOUT_MS);
     session.logInAs({ user, token: secret });
     const { tokens } = await session.files();
     const exported = given.value("export");
@@ -160,7 +160,7 @@ export const logout: Command = {
       await say(console, "You are not logged in");
       return EXIT_OK;
     }
-    session.limitPatience(PATIENCE_MS);
+    session.limitTimeout(TIMEOUT_MS);
     session.logInAs(saved);
     try {
       await (await session.files()).tokens.remove(id);

@@ -22,7 +22,7 @@ import { changeSecrets, readSecrets } from "./secrets_file.ts";
 import { link, sign } from "./signed_tokens.ts";
 
 const TOKEN_BYTES = 24;
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 const ID = /^[0-9a-f]{12}$/;
 const HEAD = "# user, read or write, token. Made by: rockpool token add USER\n";
 
@@ -65,7 +65,7 @@ async function inCluster<T>(
   session: Session,
   work: (tokens: Awaited<ReturnType<Session["files"]>>["tokens"]) => Promise<T>,
 ): Promise<T | null> {
-  session.limitPatience(PATIENCE_MS);
+  session.limitTimeout(TIMEOUT_MS);
   try {
     return await work((await session.files()).tokens);
   } catch (error) {

@@ -11,7 +11,7 @@ type Asked = Pick<ClusterAdmin, "metrics" | "unfinishedInStores">;
 async function warningOf(files: () => Promise<Pick<FileSystem, "admin">>): Promise<string> {
   const said: string[] = [];
   const console = { err: (text: string) => void said.push(text) };
-  const session = { console, limitPatience() {}, files } as unknown as Session; // only these are used
+  const session = { console, limitTimeout() {}, files } as unknown as Session; // only these are used
   await warnOfUnstored(session);
   return said.join("");
 }

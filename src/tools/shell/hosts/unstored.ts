@@ -21,7 +21,7 @@ export async function isStoreBehind(
 
 export async function warnOfUnstored(session: Session): Promise<void> {
   try {
-    session.limitPatience(ANSWER_WITHIN_MS);
+    session.limitTimeout(ANSWER_WITHIN_MS);
     const { admin } = await session.files();
     if (!(await isStoreBehind(admin))) return;
   } catch {

@@ -27,7 +27,7 @@ async function* slowDocument(root: string, result: Promise<Content>): AsyncGener
 }
 
 /** @param root the name of the document's root element */
-export async function patiently(root: string, work: () => Promise<Content>): Promise<S3Reply> {
+export async function withKeepAlive(root: string, work: () => Promise<Content>): Promise<S3Reply> {
   const result = work();
   if (await settlesWithin(result, SIGN_OF_LIFE_MS)) return xmlReply(root, await result);
   const headers = { "content-type": "application/xml" };

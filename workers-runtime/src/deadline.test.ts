@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { type TestContext, test } from "node:test";
+import { deadlineOf } from "./deadline.ts";
 import { EdgeError } from "./edge_error.ts";
 import { clusterOf } from "./fake_masters.ts";
-import { patienceOf } from "./patience.ts";
 import { writeFile } from "./write.ts";
 
 /** Time that passes as the test says. Node's mock loses a timer when a real one is cleared. */
@@ -35,72 +35,72 @@ const mockTimers = ({ mock }: TestContext) => {
   return { tick };
 };
 
-test("patience ends when nothing came for the budget, with why the last attempt failed", async (context) => {
+test("deadline ends when nothing came for the budget, with why the last attempt failed", async (context) => {
   const timers = mockTimers(context);
-  const patience = patienceOf(160);
+  const deadline = deadlineOf(160);
   const reason = new EdgeError("UNAVAILABLE", "of the attempt");
-  const pause = patience.pause(reason);
+  const pause = deadline.pause(reason);
   timers.tick(159);
   await pause;
-  assert.equal(patience.signal.aborted, false);
+  assert.equal(deadline.signal.aborted, false);
   timers.tick(10);
-  assert.equal(patience.signal.reason, reason);
-  await assert.rejects(patience.gone, reason);
-  const other = patienceOf(160);
+  assert.equal(deadline.signal.reason, reason);
+  await assert.rejects(deadline.gone, reason);
+  const other = deadlineOf(160);
   timers.tick(160);
   assert.match(String(other.signal.reason), /Nothing for 160 ms/);
 });
 
 test("time counts from the last wait() on, and not at rest, nor at the end", (context) => {
   const timers = mockTimers(context);
-  const patience = patienceOf(100);
+  const deadline = deadlineOf(100);
   timers.tick(60);
-  patience.wait();
+  deadline.wait();
   timers.tick(60);
-  patience.rest();
+  deadline.rest();
   timers.tick(1000);
-  assert.equal(patience.signal.aborted, false);
-  patience.wait();
+  assert.equal(deadline.signal.aborted, false);
+  deadline.wait();
   timers.tick(99);
-  assert.equal(patience.signal.aborted, false);
-  patience.end();
+  assert.equal(deadline.signal.aborted, false);
+  deadline.end();
   timers.tick(1000);
-  assert.equal(patience.signal.aborted, false);
+  assert.equal(deadline.signal.aborted, false);
 });
 
 test("a wait that is over is told, however many came before", (context) => {
   const timers = mockTimers(context);
-  const patience = patienceOf(160);
+  const deadline = deadlineOf(160);
   for (let frame = 0; frame < 50; frame++) {
-    patience.wait();
+    deadline.wait();
     timers.tick(7);
-    patience.rest();
+    deadline.rest();
   }
-  patience.wait();
+  deadline.wait();
   timers.tick(159);
-  assert.equal(patience.signal.aborted, false);
+  assert.equal(deadline.signal.aborted, false);
   timers.tick(10);
-  assert.equal(patience.signal.aborted, true);
+  assert.equal(deadline.signal.aborted, true);
 });
 
 test("a budget without an end has none", (context) => {
   const timers = mockTimers(context);
-  const patience = patienceOf(Number.POSITIVE_INFINITY);
+  const deadline = deadlineOf(Number.POSITIVE_INFINITY);
   timers.tick(100_000);
-  assert.equal(patience.signal.aborted, false);
-  patience.end();
+  assert.equal(deadline.signal.aborted, false);
+  deadline.end();
 });
 
 test("the caller's signal ends it, a pause, too, and is left alone afterwards", async () => {
   const given = new AbortController();
-  const patience = patienceOf(60_000, given.signal);
-  const pause = patience.pause(new Error("before"));
+  const deadline = deadlineOf(60_000, given.signal);
+  const pause = deadline.pause(new Error("before"));
   given.abort(new Error("enough"));
   await assert.rejects(pause, /enough/);
-  assert.match(String(patience.signal.reason), /enough/);
-  assert.match(String(patienceOf(60_000, given.signal).signal.reason), /enough/);
+  assert.match(String(deadline.signal.reason), /enough/);
+  assert.match(String(deadlineOf(60_000, given.signal).signal.reason), /enough/);
   const other = new AbortController();
-  patienceOf(60_000, other.signal).end();
+  deadlineOf(60_000, other.signal).end();
   assert.equal(getEventListeners(other.signal, "abort").length, 0);
 });
 

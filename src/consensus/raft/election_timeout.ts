@@ -14,7 +14,7 @@ const TIMES_THE_PAUSE = 3;
 /** A pause is remembered for one to two of these windows: some minutes. */
 const WINDOW_TICKS = 30_000;
 
-export class Patience {
+export class ElectionTimeout {
   readonly #minTicks: number;
   readonly #maxTicks: number;
   #longest = 0;

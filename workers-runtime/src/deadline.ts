@@ -14,13 +14,13 @@ const LOOK_MS = 100;
 const PAUSE_MIN_MS = 20;
 const PAUSE_MAX_MS = 200;
 
-export type Patience = ReturnType<typeof patienceOf>;
+export type Deadline = ReturnType<typeof deadlineOf>;
 
 /**
  * The time starts at once. Call `end` when the work is done.
  * @param onOverdue called at each check that finds no progress since the last one
  */
-export function patienceOf(
+export function deadlineOf(
   budgetMs: number,
   given?: AbortSignal,
   onOverdue?: (waitedMs: number) => void,
