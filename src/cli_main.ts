@@ -38,7 +38,7 @@ let isOutputGone = false;
 let endedBy: NodeJS.Signals | null = null;
 
 /** Resolves when standard output accepts more data, or is closed. */
-function roomInOutput(): Promise<void> {
+function outputDrained(): Promise<void> {
   const { stdout } = process;
   return new Promise((resolve) => {
     const done = () => {
@@ -70,7 +70,7 @@ function makeConsole(): Console {
     // Output of work that was done before Ctrl-C is still printed.
     async out(text) {
       if (isToFile) writeWhole(stdout.fd, text);
-      else if (!isOutputGone && !stdout.write(text)) await roomInOutput();
+      else if (!isOutputGone && !stdout.write(text)) await outputDrained();
     },
     err: (text) => stderr.write(text),
     input: standardInput,

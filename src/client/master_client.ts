@@ -302,37 +302,38 @@ export class MasterClient {
     signal: Signal,
     settleMs: number,
   ): Promise<CreatedFile> {
-    const { fileInfo, blockId, roomBytes, isNamed, isLazy, isPathFree } = await this.#port.unary(
-      FILES.CreateFile,
-      {
-        path,
-        options: {
-          blockSizeBytes: options.blockSizeBytes,
-          recursive: options.isRecursive,
-          overwrite: options.isOverwrite && !options.isStaged,
-          keepsOld: true,
-          isStaged: options.isStaged,
-          isRewrite: options.isRewrite,
-          isReplayable: options.isReplayable,
-          mode: modeToWire(options.mode),
-          writeType: WritePType[options.writeType],
-          replicationMin: options.replicationMin,
-          replicationMax: options.replicationMax,
-          commonOptions: this.#commonOptions(options.ttlMs, options.ttlAction),
-          xattr: options.xattr ?? new Map(),
-          takesBlock: storesOnWorkers(options.writeType),
+    const { fileInfo, blockId, quotaLeftBytes, isNamed, isLazy, isPathFree } =
+      await this.#port.unary(
+        FILES.CreateFile,
+        {
+          path,
+          options: {
+            blockSizeBytes: options.blockSizeBytes,
+            recursive: options.isRecursive,
+            overwrite: options.isOverwrite && !options.isStaged,
+            keepsOld: true,
+            isStaged: options.isStaged,
+            isRewrite: options.isRewrite,
+            isReplayable: options.isReplayable,
+            mode: modeToWire(options.mode),
+            writeType: WritePType[options.writeType],
+            replicationMin: options.replicationMin,
+            replicationMax: options.replicationMax,
+            commonOptions: this.#commonOptions(options.ttlMs, options.ttlAction),
+            xattr: options.xattr ?? new Map(),
+            takesBlock: storesOnWorkers(options.writeType),
+          },
         },
-      },
-      signal,
-      settleMs,
-    );
+        signal,
+        settleMs,
+      );
     return {
       status: fileStatusOf(present(fileInfo, path)),
       lease: isNamed === undefined ? null : isNamed ? "named" : "unnamed",
       ...(isLazy === true && { isLazy }),
       ...(isPathFree === true && { isPathFree }),
       firstBlockId: blockId ?? null,
-      roomBytes: roomBytes ?? Infinity,
+      quotaLeftBytes: quotaLeftBytes ?? Infinity,
     };
   }
 

@@ -49,7 +49,7 @@ export type CreatedFile = {
    */
   readonly firstBlockId: bigint | null;
   /** Length for which quotas had room when the file was created. */
-  readonly roomBytes: number;
+  readonly quotaLeftBytes: number;
 };
 
 export type WrittenBlock = { readonly id: bigint; readonly lengthBytes: number };

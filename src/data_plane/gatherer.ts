@@ -31,13 +31,13 @@ export class Gatherer {
   add(bytes: Uint8Array): number {
     const part = bytes.subarray(0, this.#bytesMax - this.#lengthBytes);
     if (part.length === this.#bytesMax) this.#buffer = dataPlane().pool.keep(part);
-    else if (part.length > 0) copyBytes(part, this.#roomFor(part.length), this.#lengthBytes);
+    else if (part.length > 0) copyBytes(part, this.#bufferFor(part.length), this.#lengthBytes);
     this.#lengthBytes += part.length;
     return part.length;
   }
 
   /** The buffer grows, so that short files take little memory. */
-  #roomFor(addedBytes: number): Buffer {
+  #bufferFor(addedBytes: number): Buffer {
     const wantedBytes = this.#lengthBytes + addedBytes;
     if (this.#buffer !== null && wantedBytes <= this.#buffer.length) return this.#buffer.bytes;
     using former = this.#buffer;

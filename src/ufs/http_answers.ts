@@ -64,7 +64,7 @@ export abstract class AnswerReader {
   }
 
   /** The memory into which the next bytes may be received; null for any. */
-  room(): Buffer | null {
+  buffer(): Buffer | null {
     return null;
   }
 
@@ -84,7 +84,7 @@ export class PlacedReader extends AnswerReader {
     this.#into = Payload.of(into).bytes;
   }
 
-  override room(): Buffer | null {
+  override buffer(): Buffer | null {
     return this.head === null ? null : this.#into.subarray(this.count);
   }
 

@@ -101,7 +101,7 @@ export class SocketConnection implements BulkConnection {
   #isEstablished = false;
 
   constructor(connect: (onread: OnReadOpts) => Socket) {
-    const next = () => (nodeCan("sharedReads") && this.#exchange?.reader.room()) || SCRATCH;
+    const next = () => (nodeCan("sharedReads") && this.#exchange?.reader.buffer()) || SCRATCH;
     this.#socket = connect(onreadOf({ buffer: SCRATCH, next, onRead: this.#receive }))
       .on("error", (error) => this.#close({ code: codeOf(error), message: messageOf(error) }))
       .on("timeout", () => this.#close(SILENT))

@@ -90,7 +90,7 @@ export class TemporaryFiles implements TemporaryNotes {
         subject: `The folder ${this.#folder}`,
         remedy: "Give each worker folders of its own",
         onTakenOver: () => undefined, // expected: its leftovers are removed below
-        keepsRoom: true, // the folder is mostly on a RAM disk that blocks fill
+        reservesSpace: true, // the folder is mostly on a RAM disk that blocks fill
       });
     } catch (error) {
       if (isRockpoolError(error, "UNAVAILABLE")) return false;

@@ -76,10 +76,10 @@ function stretchesIn(body: Uint8Array, pieceBytes: number): readonly Stretch[] {
   const found: Stretch[] = [];
   try {
     for (let at = 0; at < body.length; ) {
-      const room = reader.room().subarray(0, pieceBytes);
-      const some = body.subarray(at, at + room.length);
-      room.set(some);
-      const stretch = reader.arrived(room.subarray(0, some.length));
+      const buffer = reader.buffer().subarray(0, pieceBytes);
+      const some = body.subarray(at, at + buffer.length);
+      buffer.set(some);
+      const stretch = reader.arrived(buffer.subarray(0, some.length));
       if (stretch !== null) found.push(stretch);
       at += some.length;
     }

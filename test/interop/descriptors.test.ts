@@ -147,7 +147,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CompleteFilePResponse 1020 file_info optional alluxio.grpc.file.FileInfo -",
   "field alluxio.grpc.file.CreateFilePOptions 1000 takes_block optional bool -",
   "field alluxio.grpc.file.CreateFilePResponse 1000 block_id optional int64 -",
-  "field alluxio.grpc.file.CreateFilePResponse 1001 room_bytes optional int64 -",
+  "field alluxio.grpc.file.CreateFilePResponse 1001 quota_left_bytes optional int64 -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1030 guard optional alluxio.grpc.file.Guard -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1031 waits_for_store optional bool -",
   "message alluxio.grpc.file.Guard",

@@ -15,17 +15,17 @@ import { unavailable } from "./edge_error.ts";
  * Reads into the given memory.
  * @returns the filled memory, perhaps as a new object; empty at the end
  */
-type Fill = (room: Memory) => Promise<Memory>;
+type Fill = (buffer: Memory) => Promise<Memory>;
 
 /** Reads directly into the memory if the runtime supports that. Otherwise the data is copied. */
 function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel(): Promise<void> } {
   try {
     const reader = body.getReader({ mode: "byob" });
-    const fill: Fill = async (room) => {
+    const fill: Fill = async (buffer) => {
       // Without a minimum, workerd returns each packet by itself. A large one would make a slow
       // link look silent. The room ends with a header that the last stretch does not have.
-      const min = Math.max(1, Math.min(room.length - STRETCH_HEADER_BYTES, 32_768));
-      return (await reader.read(room, { min })).value ?? new Uint8Array(0);
+      const min = Math.max(1, Math.min(buffer.length - STRETCH_HEADER_BYTES, 32_768));
+      return (await reader.read(buffer, { min })).value ?? new Uint8Array(0);
     };
     return { fill, cancel: () => reader.cancel() };
   } catch {
@@ -33,16 +33,16 @@ function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel()
   }
   const reader = body.getReader();
   let kept: Memory = new Uint8Array(0);
-  const fill: Fill = async (room) => {
+  const fill: Fill = async (buffer) => {
     for (let isDone = false; kept.length === 0 && !isDone; ) {
       const read = await reader.read();
       isDone = read.done;
       kept = read.value ?? kept;
     }
-    const some = kept.subarray(0, room.length);
+    const some = kept.subarray(0, buffer.length);
     kept = kept.subarray(some.length);
-    room.set(some);
-    return room.subarray(0, some.length);
+    buffer.set(some);
+    return buffer.subarray(0, some.length);
   };
   return { fill, cancel: () => reader.cancel() };
 }
@@ -67,7 +67,7 @@ export async function* stretches(
       deadline.wait();
       const filled = await new Promise<Memory>((resolve, reject) => {
         fail = reject;
-        fill(reader.room()).then(resolve, reject);
+        fill(reader.buffer()).then(resolve, reject);
       });
       deadline.rest();
       if (filled.length === 0) return;

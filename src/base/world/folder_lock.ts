@@ -91,8 +91,8 @@ export type FolderLockOptions = LockWords & {
    * Called with the pid of the process that left its lock behind; 0 when the lock does not name it.
    */
   readonly onTakenOver: (pid: number) => void;
-  /** Whether room is kept for the next process to take the lock over. Default: false. */
-  readonly keepsRoom?: boolean;
+  /** Whether space is kept for the next process to take the lock over. Default: false. */
+  readonly reservesSpace?: boolean;
 };
 
 /** Makes a file, which others see only with its content. @returns false when it exists */
@@ -204,23 +204,23 @@ function takeOver(path: string, old: string, mine: string): boolean {
  * @throws RockpoolError UNAVAILABLE when a live process has the lock; RESOURCE_EXHAUSTED
  */
 export function lockFolderAt(path: string, options: FolderLockOptions): () => void {
-  const room = `${path}.room`;
+  const reservePath = `${path}.room`;
   const take = () => namingFullDisk(path, () => lock(path, options));
   let unlock: () => void;
   try {
     unlock = take();
   } catch (error) {
-    if (!isDiskFull(error) || !existsSync(room)) throw error;
-    rmSync(room, { force: true });
+    if (!isDiskFull(error) || !existsSync(reservePath)) throw error;
+    rmSync(reservePath, { force: true });
     try {
       unlock = take();
     } finally {
-      keepRoom(room, path);
+      reserveSpace(reservePath, path);
     }
   }
-  if (options.keepsRoom === true) keepRoom(room, path);
+  if (options.reservesSpace === true) reserveSpace(reservePath, path);
   return () => {
-    rmSync(room, { force: true });
+    rmSync(reservePath, { force: true });
     unlock();
   };
 }
@@ -240,9 +240,9 @@ function heldBy({ pid, isElsewhere }: Holder, { subject, remedy }: LockWords): R
 }
 
 /** Takes as much of two pages as the disk of a lock has. */
-function keepRoom(room: string, lockPath: string): void {
+function reserveSpace(reservePath: string, lockPath: string): void {
   try {
-    writeFileSync(room, Buffer.alloc(2 * statfsSync(lockPath).bsize));
+    writeFileSync(reservePath, Buffer.alloc(2 * statfsSync(lockPath).bsize));
   } catch (error) {
     if (codeOf(error) === "") throw error;
   }

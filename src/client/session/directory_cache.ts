@@ -324,14 +324,14 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   #dueWith(used: Directory, { first, policy }: DirectoryLease): Directory[] {
     const nowMs = performance.now();
     const batch = [used];
-    let room = RENEWED_CHILDREN_MAX - policy.childCount;
+    let capacity = RENEWED_CHILDREN_MAX - policy.childCount;
     for (const other of this.#renewable) {
       const { lease, fetching, userKey } = other;
       if (other === used || fetching !== null || userKey !== used.userKey) continue;
       if (!lease?.isDue(nowMs) || lease.first.mountId !== first.mountId) continue;
-      if (nowMs >= lease.watch.endMs || lease.policy.childCount > room) continue;
+      if (nowMs >= lease.watch.endMs || lease.policy.childCount > capacity) continue;
       mark("directoryLease.renewedInBatch");
-      room -= lease.policy.childCount;
+      capacity -= lease.policy.childCount;
       if (batch.push(other) === RENEWALS_MAX) break;
     }
     return batch;

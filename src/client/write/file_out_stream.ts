@@ -155,7 +155,7 @@ export class FileOutStream extends Writable {
   }
 
   /**
-   * Has workers keep all bytes until the file is complete, as `detach` needs. Blocks without room
+   * Has workers keep all bytes until the file is complete, as `detach` needs. Blocks without space
    * in the cache overflow to the under store, except with MUST_CACHE. For THROUGH, it must precede
    * the first write.
    * @param options `isSpareOnly`: further blocks overflow rather than evict blocks that are in use

@@ -8,7 +8,7 @@ import type { CompleteFileOptions } from "../master_options.ts";
 import { FileWriter } from "./file_writer.ts";
 import { contextWith, streamTo } from "./write_fixture.ts";
 
-/** More than a worker of the fixture has room for. */
+/** More than a worker of the fixture has space for. */
 const BLOCK_BYTES = 2 * CHUNK_BYTES;
 
 /** Writes four blocks and a bit with CACHE_THROUGH. The masters refuse ids from `refusedId` on. */
@@ -28,7 +28,7 @@ async function writeUncached(refusedId: number) {
   const context = { ...contextWith(async () => streamTo(false)), master };
   const writer = new FileWriter(
     context as unknown as ClientContext,
-    { status: file, lease: "named", firstBlockId: 0n, roomBytes: Infinity },
+    { status: file, lease: "named", firstBlockId: 0n, quotaLeftBytes: Infinity },
     { writeType: "CACHE_THROUGH", persistWaitMs: 0 },
   );
   await writer.write(Buffer.alloc(4 * BLOCK_BYTES + 5));

@@ -40,7 +40,7 @@ export type WriteOptions = {
    * persists it.
    */
   readonly persistWaitMs: number;
-  /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no room. */
+  /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no space. */
   readonly mayOverflow?: boolean;
   /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
   readonly replicationDurable?: number;
@@ -80,8 +80,8 @@ export class FileWriter {
   /** Bytes that wait for more. */
   #chunk: NextChunk | null = null;
   #sentBytes = 0;
-  /** Length for which quotas have room, as far as is known. */
-  #roomBytes: number;
+  /** Length for which quotas have space, as far as is known. */
+  #quotaLeftBytes: number;
   readonly #blockIds: bigint[] = [];
   /** That of the amendment. */
   #revision = 0;
@@ -99,7 +99,7 @@ export class FileWriter {
   constructor(context: ClientContext, created: CreatedFile, options: WriteOptions) {
     const { writeType } = options;
     const { status: file, firstBlockId } = created;
-    this.#roomBytes = created.roomBytes;
+    this.#quotaLeftBytes = created.quotaLeftBytes;
     this.#firstBlockId = firstBlockId;
     this.#finishesAtOnce = firstBlockId !== null;
     this.#context = context;
@@ -169,7 +169,8 @@ export class FileWriter {
         `${this.#file.path} takes no bytes after publish()`,
         "Write a new file",
       );
-    if (this.#lengthBytes + bytes.length > this.#roomBytes) await this.#findRoom(bytes.length);
+    if (this.#lengthBytes + bytes.length > this.#quotaLeftBytes)
+      await this.#findQuotaLeft(bytes.length);
     for (let at = 0; at < bytes.length; ) {
       throwIfAborted(this.#cancelled.signal);
       this.#chunk ??= new NextChunk(this.#sentBytes, this.#file.blockSizeBytes);
@@ -217,10 +218,10 @@ export class FileWriter {
   }
 
   /**
-   * Asks again for the room that quotas leave, which may have changed since the file was created.
+   * Asks again for the space that quotas leave, which may have changed since the file was created.
    * @throws RockpoolError when it is not enough: see `quotaExceeded`
    */
-  async #findRoom(addedBytes: number): Promise<void> {
+  async #findQuotaLeft(addedBytes: number): Promise<void> {
     const { signal } = this.#cancelled;
     const { id, path: opened } = this.#file;
     const at = this.#isUnnamed
@@ -229,15 +230,15 @@ export class FileWriter {
     const { quotas } = await this.#context.quotas.at(at, { signal });
     // The masters count the full blocks of this file already; in folders, once it has a name.
     const countedBytes = Math.max(0, this.#blockCount - 1) * this.#file.blockSizeBytes;
-    this.#roomBytes = Infinity;
+    this.#quotaLeftBytes = Infinity;
     for (const { path, user, bytesMax = Infinity, bytes } of quotas) {
-      const roomBytes =
+      const quotaLeftBytes =
         bytesMax - bytes + (this.#isUnnamed && path !== undefined ? 0 : countedBytes);
-      if (this.#lengthBytes + addedBytes > roomBytes)
+      if (this.#lengthBytes + addedBytes > quotaLeftBytes)
         throw quotaExceeded(
           `${path === undefined ? `User ${user}` : `Folder ${path}`} may have ${formatSize(bytesMax)}, and has ${formatSize(bytes)}; ${this.#file.path} needs more than the rest`,
         );
-      this.#roomBytes = Math.min(this.#roomBytes, roomBytes);
+      this.#quotaLeftBytes = Math.min(this.#quotaLeftBytes, quotaLeftBytes);
     }
   }
 

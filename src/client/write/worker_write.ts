@@ -37,8 +37,8 @@ import type { EncryptionOutcome } from "./encrypted_writes.ts";
 const REPLAY_FREE_BYTES = 4 * CHUNK_BYTES;
 /** Alluxio's default block size. Longer writes are not kept as a whole. */
 const REPLAY_BYTES_MAX = 64 * CHUNK_BYTES;
-/** Longer than a worker needs to report that it has no room and will not get any. */
-const ROOM_HOPE_MS = 10_000;
+/** Longer than a worker needs to report that it has no space and will not get any. */
+const SPACE_WAIT_MS = 10_000;
 /** Pause between two rounds over all workers. */
 const SEARCH_PAUSE_MS = 200;
 
@@ -344,10 +344,10 @@ export class PlacedWrite {
         return stream;
       } catch (error) {
         last = error;
-        // A full worker refuses at once, unless it is moving files out. If it waited, room may
+        // A full worker refuses at once, unless it is moving files out. If it waited, space may
         // still appear. A block that may go to the under store never waits, however long it takes.
         const mayWait = this.#placement.command.type !== RequestType.UFS_FALLBACK_BLOCK;
-        const hasWaited = mayWait && performance.now() - begunMs >= ROOM_HOPE_MS;
+        const hasWaited = mayWait && performance.now() - begunMs >= SPACE_WAIT_MS;
         if (isRockpoolError(error, "RESOURCE_EXHAUSTED") && (hasWaited || this.#placement.isExtra))
           deadlineMs = this.#searchEnd(error);
         else deadlineMs = Math.min(deadlineMs, this.#searchEnd(error));
@@ -433,10 +433,10 @@ export class PlacedWrite {
 
   #best(workers: readonly WorkerView[], spaceBytes: number, isSpaceOptional = false) {
     const { here, random } = this.#context;
-    const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
+    const needs = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
     return (
-      workerForWrite(workers, here, wish) ??
-      (isSpaceOptional ? workerForWrite(workers, here, { ...wish, blockSizeBytes: 0 }) : null)
+      workerForWrite(workers, here, needs) ??
+      (isSpaceOptional ? workerForWrite(workers, here, { ...needs, blockSizeBytes: 0 }) : null)
     );
   }
 
@@ -452,7 +452,7 @@ export class PlacedWrite {
       const limitMs = this.#failed.size === 0 ? absentUntilMs : deadlineMs;
       if (performance.now() >= limitMs) throw this.#noWorker(last);
       if (last !== null) this.#context.onRetry?.(last, Date.now() + limitMs - performance.now());
-      // All workers have failed once. A restarted one may work now, and a full one may have room
+      // All workers have failed once. A restarted one may work now, and a full one may have space
       // after a pause.
       this.#failed.clear();
       this.#context.workers.invalidate();
@@ -485,7 +485,7 @@ export function blockCommand(
     readonly spaceBytes: number;
     readonly isPinned: boolean;
     readonly mayOverflow: boolean;
-    /** The file's completion passes `lastBlockWorkerId` on. It has room for one. */
+    /** The file's completion passes `lastBlockWorkerId` on. It has space for one. */
     readonly namesWorker?: boolean;
   },
 ): WriteRequestCommandInit {

@@ -385,7 +385,7 @@ export class Leadership {
   #replicate(peer: Progress): void {
     // Each iteration sends at least one entry and reduces the free window, so the loop ends.
     for (;;) {
-      const { entries: countMax, bytes } = peer.room();
+      const { entries: countMax, bytes } = peer.capacity();
       if (countMax === 0 || peer.nextIndex > this.#log.lastIndex) break;
       if (!this.#append(peer, countMax, Math.min(bytes, this.#config.appendBytesMax))) return;
     }
@@ -393,7 +393,7 @@ export class Leadership {
     const { membershipAt, commitIndex } = this.#log;
     const urgentIndex = this.#config.areCommitsToldLater ? membershipAt.index : commitIndex;
     const isCommitNews =
-      peer.isReplicating && peer.toldCommitIndex < urgentIndex && peer.room().entries > 0;
+      peer.isReplicating && peer.toldCommitIndex < urgentIndex && peer.capacity().entries > 0;
     if (isCommitNews || peer.isEmptyAppendDue) this.#append(peer, 0, 0);
   }
 

@@ -29,9 +29,9 @@ function replicating(matchIndex: number): Progress {
 
 test("a probe waits for its answer; an accepted one starts replication", () => {
   const progress = new Progress(memberId(2), 5, WINDOW);
-  assert.deepEqual([progress.room().entries, progress.isEmptyAppendDue], [4, true]);
+  assert.deepEqual([progress.capacity().entries, progress.isEmptyAppendDue], [4, true]);
   progress.sent(entries(5, 2), 0);
-  assert.deepEqual([progress.room().entries, progress.isEmptyAppendDue], [0, false]);
+  assert.deepEqual([progress.capacity().entries, progress.isEmptyAppendDue], [0, false]);
   assert.equal(progress.nextIndex, 5, "a probe moves nothing");
   progress.accepted(6);
   assert.deepEqual([progress.matchIndex, progress.nextIndex, progress.isReplicating], [6, 7, true]);
@@ -40,17 +40,17 @@ test("a probe waits for its answer; an accepted one starts replication", () => {
 test("the window counts entries and bytes, and is freed by answers", () => {
   const progress = replicating(0);
   progress.sent(entries(1, 3), 0);
-  assert.equal(progress.room().entries, 1);
+  assert.equal(progress.capacity().entries, 1);
   progress.sent(entries(4, 1), 0);
-  assert.equal(progress.room().entries, 0);
+  assert.equal(progress.capacity().entries, 0);
   progress.accepted(2);
-  assert.equal(progress.room().entries, 0, "the first append is answered only at its end");
+  assert.equal(progress.capacity().entries, 0, "the first append is answered only at its end");
   progress.accepted(3);
-  assert.equal(progress.room().entries, 3);
+  assert.equal(progress.capacity().entries, 3);
   progress.sent(entries(5, 1, 2000), 0);
-  assert.equal(progress.room().entries, 0, "the bytes are used up");
+  assert.equal(progress.capacity().entries, 0, "the bytes are used up");
   progress.accepted(5);
-  assert.deepEqual(progress.room(), { entries: 4, bytes: 1000 });
+  assert.deepEqual(progress.capacity(), { entries: 4, bytes: 1000 });
 });
 
 test("a rejection while replicating returns to the match, an older one is ignored", () => {
@@ -60,7 +60,7 @@ test("a rejection while replicating returns to the match, an older one is ignore
   assert.equal(progress.isRejectionCurrent(5), true);
   progress.rejected(5, 1);
   assert.deepEqual([progress.isReplicating, progress.nextIndex], [false, 4]);
-  assert.equal(progress.room().entries, 4, "nothing is in flight any more");
+  assert.equal(progress.capacity().entries, 4, "nothing is in flight any more");
 });
 
 test("a rejected probe moves to the hint, never up and never below the match", () => {
@@ -88,7 +88,7 @@ test("heartbeatAnswered() repeats the probe or sends an empty append only after 
   probe.heartbeatAnswered(12);
   assert.equal(probe.isEmptyAppendDue, false);
   probe.heartbeatAnswered(13);
-  assert.deepEqual([probe.isEmptyAppendDue, probe.room().entries], [true, 1]);
+  assert.deepEqual([probe.isEmptyAppendDue, probe.capacity().entries], [true, 1]);
   probe.sent([], 13);
   assert.equal(probe.isEmptyAppendDue, false);
 
@@ -105,5 +105,5 @@ test("lost() starts again after the match", () => {
   progress.sent(entries(4, 4), 0);
   progress.lost();
   assert.deepEqual([progress.nextIndex, progress.isReplicating], [4, false]);
-  assert.equal(progress.room().entries, 4);
+  assert.equal(progress.capacity().entries, 4);
 });

@@ -79,7 +79,7 @@ export class Progress {
   /**
    * How much may be sent now: 0 entries while a probe waits for its answer, or the window is full.
    */
-  room(): { readonly entries: number; readonly bytes: number } {
+  capacity(): { readonly entries: number; readonly bytes: number } {
     const { inflightEntriesMax: entriesMax, inflightBytesMax: bytesMax } = this.#window;
     if (this.#mode === "snapshot") return { entries: 0, bytes: 0 };
     if (this.#mode === "probe") {

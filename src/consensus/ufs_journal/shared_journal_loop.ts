@@ -279,7 +279,7 @@ export class SharedJournalLoop {
   /** Reads new objects. @returns whether there were any */
   async #follow(): Promise<boolean> {
     const { world, log } = this.#options;
-    await this.#roomToApply();
+    await this.#whenApplierReady();
     this.#options.requirePresent?.();
     if (this.#unresumed !== null) {
       await this.#resume(this.#unresumed);
@@ -341,7 +341,7 @@ export class SharedJournalLoop {
     });
   }
 
-  async #roomToApply(): Promise<void> {
+  async #whenApplierReady(): Promise<void> {
     while (this.#unapplied.isFull && !this.#isClosed) await this.#news.wait(this.#options.tailMs);
   }
 

@@ -28,7 +28,7 @@ type StoreFailure = {
   readonly remedy: string;
   readonly isDamage: boolean;
 };
-type Room = {
+type DiskSpace = {
   readonly freeBytes: number;
   readonly usedBytes: number;
   readonly totalBytes: number;
@@ -123,7 +123,7 @@ async function newestCheckpoint(folder: string): Promise<Checkpoint | null> {
   return null;
 }
 
-async function roomOf(folder: string): Promise<Room> {
+async function diskSpaceOf(folder: string): Promise<DiskSpace> {
   const { bavail, bfree, blocks, bsize } = await statfs(folder);
   return {
     freeBytes: bavail * bsize,
@@ -158,7 +158,7 @@ export class MasterJournal implements JournalPort {
   readonly #folder: string;
   readonly #configurationDigest: string;
   #checkpoint: Checkpoint | null = null;
-  #room: Room = { freeBytes: 0, usedBytes: 0, totalBytes: 0 };
+  #space: DiskSpace = { freeBytes: 0, usedBytes: 0, totalBytes: 0 };
   #looks: Timer | null = null;
   #isClosed = false;
 
@@ -173,13 +173,13 @@ export class MasterJournal implements JournalPort {
   }
 
   /** The space on the disk at the last check. */
-  get roomSeen(): Room {
-    return this.#room;
+  get diskSpace(): DiskSpace {
+    return this.#space;
   }
 
   /** A shared store tells no capacity, so it counts as empty until it refuses writes. */
   get freePercent(): number {
-    const { freeBytes, totalBytes } = this.#room;
+    const { freeBytes, totalBytes } = this.#space;
     if (totalBytes > 0) return (100 * freeBytes) / totalBytes;
     return this.#options.condition.isReadOnly ? 0 : 100;
   }
@@ -190,7 +190,7 @@ export class MasterJournal implements JournalPort {
     const { live, world, telemetry } = this.#options.context;
     const look = async (): Promise<void> => {
       if (await this.#look()) {
-        const { freeBytes } = this.#room;
+        const { freeBytes } = this.#space;
         const threshold = live.get(MasterKeys.journalSpaceThreshold);
         const freePercent = Math.floor(this.freePercent);
         if (freePercent < threshold)
@@ -221,8 +221,8 @@ export class MasterJournal implements JournalPort {
     if (this.#options.isShared) return true;
     const folder = this.#folder;
     try {
-      [this.#room, this.#checkpoint] = await Promise.all([
-        roomOf(folder),
+      [this.#space, this.#checkpoint] = await Promise.all([
+        diskSpaceOf(folder),
         newestCheckpoint(folder),
       ]);
       return true;
@@ -268,8 +268,8 @@ export class MasterJournal implements JournalPort {
       checkpointIndex: checkpoint?.index,
       checkpointTimeMs: checkpoint?.timeMs,
       promisedIndex: condition.promisedIndex ?? undefined,
-      diskFreeBytes: this.#room.freeBytes,
-      diskTotalBytes: this.#room.totalBytes,
+      diskFreeBytes: this.#space.freeBytes,
+      diskTotalBytes: this.#space.totalBytes,
       isReadOnly: condition.isReadOnly,
       repairCount: condition.repairCount,
       restoreProgress: restoreProgress() ?? undefined,

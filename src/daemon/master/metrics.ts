@@ -201,7 +201,7 @@ function journalGauges({ parts }: Parts): readonly Value[] {
       "Entries applied since the newest checkpoint",
       () => Math.max(0, status().appliedIndex - (admin.checkpointSeen?.index ?? 0)),
     ],
-    ["Master.JournalFreeBytes", "Room on the journal's disk", () => admin.roomSeen.freeBytes],
+    ["Master.JournalFreeBytes", "Room on the journal's disk", () => admin.diskSpace.freeBytes],
     ["Master.JournalFreePercent", "The same of all of it, in per cent", () => admin.freePercent],
     [
       "Rockpool.JournalApplyLag",

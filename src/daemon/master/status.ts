@@ -80,7 +80,7 @@ export class MasterStatusPage {
       checkpoint: admin.checkpointSeen,
       checkpointEveryEntries: configuration.get(MasterKeys.checkpointPeriodEntries),
       journalFolder: configuration.get(MasterKeys.journalFolder),
-      journalRoom: admin.roomSeen,
+      journalRoom: admin.diskSpace,
       journalWarnings: this.#journalWarnings(),
       members,
       workers: this.#workers(),
@@ -106,7 +106,7 @@ export class MasterStatusPage {
     const { condition, admin } = this.#parts;
     const { configuration } = this.#context;
     const folder = configuration.get(MasterKeys.journalFolder);
-    const { freeBytes, totalBytes } = admin.roomSeen;
+    const { freeBytes, totalBytes } = admin.diskSpace;
     const freePercent = totalBytes === 0 ? 100 : Math.floor((100 * freeBytes) / totalBytes);
     return [
       ...(condition.isReadOnly ? [`The disk of ${folder} is full: this master only follows`] : []),

@@ -113,7 +113,7 @@ export class EdgeCall {
 
   /** Sends a JSON document. By default this is the last frame. */
   async reply(document: unknown, isLast = true): Promise<void> {
-    await this.whenRoom();
+    await this.whenDrained();
     this.#send(FRAME.reply, isLast, 0, new TextEncoder().encode(JSON.stringify(document)));
   }
 
@@ -128,7 +128,7 @@ export class EdgeCall {
   /** Sends a DATA frame with a prepared payload of at most `frameBytes`. */
   async data(payload: Uint8Array, isLast: boolean): Promise<void> {
     await this.credit.spend(payload.length, this.signal);
-    await this.whenRoom();
+    await this.whenDrained();
     this.#send(FRAME.data, isLast, 0, payload);
     this.#dataCount = this.#deps.wire.queuedCount();
   }
@@ -140,7 +140,7 @@ export class EdgeCall {
     for (const piece of piecesOf(chunk, this.frameBytes)) {
       const lengthBytes = piece.bytes.length;
       await this.credit.spend(lengthBytes, this.signal);
-      await this.whenRoom();
+      await this.whenDrained();
       const argument = (offsetBytes + at) % 2 ** 32;
       const header = emptyFrame({ type: FRAME.data, id: this.id, argument }, 0);
       const sealed = crc(header.subarray(0, SEALED_HEADER_BYTES));
@@ -232,11 +232,11 @@ export class EdgeCall {
   }
 
   /** Resolves when the socket buffers at most so much. @throws RockpoolError CANCELLED */
-  whenRoom(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
+  whenDrained(bytesMax = BUFFERED_BYTES_MAX): Promise<void> {
     return this.#drainWhile(() => this.#deps.wire.bufferedBytes() > bytesMax);
   }
 
-  /** Resolves when the socket no longer holds data of this call. @throws as `whenRoom` */
+  /** Resolves when the socket no longer holds data of this call. @throws as `whenDrained` */
   whenSent(): Promise<void> {
     return this.#drainWhile(() => this.hasUnsentData);
   }

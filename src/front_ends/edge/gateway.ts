@@ -248,7 +248,7 @@ export class EdgeGateway {
     if (reason !== null) return new RockpoolError("PERMISSION_DENIED", reason);
     // The oldest connection without a HELLO is closed, so that idle connections cannot block the
     // gateway.
-    if (this.#sessions.size >= limits.connectionsMax || !memory.hasRoomForConnection)
+    if (this.#sessions.size >= limits.connectionsMax || !memory.admitsConnection)
       this.#end([...this.#sessions].find(({ isOpen }) => !isOpen));
     if (this.#isClosed) return new RockpoolError("UNAVAILABLE", "This master is stopping");
     if (this.#sessions.size >= limits.connectionsMax)

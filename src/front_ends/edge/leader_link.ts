@@ -63,10 +63,10 @@ async function* verifiedChunksOf(body: IncomingMessage): EdgeChunks {
   const reader = new ChecksummedChunkReader(Buffer.allocUnsafeSlow);
   for await (const piece of body as AsyncIterable<Buffer>)
     for (let at = 0; at < piece.length; ) {
-      const room = reader.room();
-      const count = piece.copy(room, 0, at);
+      const buffer = reader.buffer();
+      const count = piece.copy(buffer, 0, at);
       at += count;
-      const stretch = reader.arrived(room.subarray(0, count));
+      const stretch = reader.arrived(buffer.subarray(0, count));
       if (stretch === null) continue;
       const chunk = { bytes: stretch.bytes, crcs: dataPlane().kernel.pageCrcs(stretch.bytes) };
       if (crcOf(chunk) !== stretch.crc) throw new Error("its answer is damaged");

@@ -158,7 +158,7 @@ export class MemoryBudget {
     return this.#usedBytes;
   }
 
-  get hasRoomForConnection(): boolean {
+  get admitsConnection(): boolean {
     return this.#fits(CONNECTION_BYTES, 1);
   }
 
@@ -174,7 +174,7 @@ export class MemoryBudget {
 
   /** @throws Overloaded */
   forConnection(): Release {
-    if (!this.hasRoomForConnection) throw this.#overloaded();
+    if (!this.admitsConnection) throw this.#overloaded();
     this.#count(CONNECTION_BYTES, 0);
     return once(() => this.#free(CONNECTION_BYTES, 0));
   }

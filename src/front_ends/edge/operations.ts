@@ -179,7 +179,7 @@ function fitting({ entries, isTruncated, directoryId }: EdgePage): EdgeListing {
 }
 
 async function read(request: ReadRequest, call: EdgeCall, deps: OperationDeps): Promise<void> {
-  const flushed = () => call.whenRoom(FLUSHED_BYTES);
+  const flushed = () => call.whenDrained(FLUSHED_BYTES);
   const { head, chunks, close } = await openRead(request, {
     ...deps,
     ...downloaderOf(call, deps),
@@ -357,7 +357,7 @@ async function watch(
   const tellMissed = async () => {
     try {
       while (hasMissed) {
-        await call.whenRoom();
+        await call.whenDrained();
         hasMissed = !call.event({ kind: "missed", path });
       }
     } catch (error) {

@@ -16,11 +16,11 @@ function read(body: Uint8Array, cuts: readonly number[], isMoved: boolean): Buff
   const reader = new ChecksummedChunkReader();
   const found: Uint8Array[] = [];
   for (let at = 0, turn = 0; at < body.length; turn++) {
-    const room = reader.room().subarray(0, cuts[turn % cuts.length]);
-    const some = body.subarray(at, at + room.length);
-    room.set(some);
-    const memory = isMoved ? room.buffer.slice(0) : room.buffer;
-    const stretch = reader.arrived(new Uint8Array(memory, room.byteOffset, some.length));
+    const buffer = reader.buffer().subarray(0, cuts[turn % cuts.length]);
+    const some = body.subarray(at, at + buffer.length);
+    buffer.set(some);
+    const memory = isMoved ? buffer.buffer.slice(0) : buffer.buffer;
+    const stretch = reader.arrived(new Uint8Array(memory, buffer.byteOffset, some.length));
     if (stretch !== null) {
       assert.equal(crc32c(stretch.bytes), stretch.crc);
       found.push(stretch.bytes);
@@ -54,8 +54,8 @@ test("room() fails behind what is no stretch, whatever it is", () => {
     [255, /stretch of 4294967295/],
   ] as const) {
     const reader = new ChecksummedChunkReader();
-    reader.arrived(reader.room().fill(byte));
-    assert.throws(() => reader.room(), says);
+    reader.arrived(reader.buffer().fill(byte));
+    assert.throws(() => reader.buffer(), says);
   }
 });
 

@@ -78,7 +78,7 @@ export class ChecksummedChunkReader {
    * Where to put the next bytes of the body, as many as fit. @throws Error when the data before is
    * invalid
    */
-  room(): Memory {
+  buffer(): Memory {
     if (this.#headerBytes === STRETCH_HEADER_BYTES) this.#begin();
     return this.#memory?.subarray(this.#arrivedBytes) ?? this.#header.subarray(this.#headerBytes);
   }

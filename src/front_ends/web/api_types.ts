@@ -112,7 +112,7 @@ export type CensusStatus = {
  * Disk space as `df` reports it. `freeBytes` is less than the unused space, because part of that is
  * reserved.
  */
-export type Room = {
+export type DiskSpace = {
   readonly freeBytes: number;
   readonly usedBytes: number;
   readonly totalBytes: number;
@@ -140,7 +140,7 @@ export type MasterStatus = ProcessStatus & {
   readonly checkpoint: { readonly index: number; readonly timeMs: number } | null;
   readonly checkpointEveryEntries: number;
   readonly journalFolder: string;
-  readonly journalRoom: Room;
+  readonly journalRoom: DiskSpace;
   readonly journalWarnings: readonly string[];
   readonly members: readonly MemberStatus[];
   readonly workers: readonly WorkerSummary[];

@@ -49,7 +49,7 @@ function isTooLong({ depth, bytes }: Size): boolean {
 }
 
 /** Whether a child with that name would be within the limits for paths. */
-export function hasRoomFor(directory: Path, name: string): boolean {
+export function isWithinLimits(directory: Path, name: string): boolean {
   const { depth, bytes } = sizeOf(directory);
   return !isTooLong({ depth: depth + 1, bytes: bytes + 1 + byteLengthOf(name) });
 }

@@ -178,7 +178,7 @@ export class TtlChecker {
       });
       this.#after = ends.at(-1) ?? null;
       if (this.#after === null) return isClogged;
-      const free = ends.filter((end) => this.#hasRoom(end));
+      const free = ends.filter((end) => this.#hasCapacity(end));
       if (free.length < ends.length) isClogged = true;
       if (free.length > 0) await this.#expireThese(free, throughMs, pending);
       else passed += 1;
@@ -198,7 +198,7 @@ export class TtlChecker {
   }
 
   /** Whether the store of an inode takes more changes. */
-  #hasRoom({ id }: TtlEnd): boolean {
+  #hasCapacity({ id }: TtlEnd): boolean {
     const { intents, state } = this.#parts;
     if (intents.pendingCount <= INTENTS_MAX) return true;
     const path = state.view.pathOf(id);

@@ -199,7 +199,7 @@ export type CreatedFile = FileInfo & {
   /** True if it has no name yet, and nothing else has its path. */
   readonly isPathFree?: true | undefined;
   /** Length for which quotas have room; left out when there are none. */
-  readonly roomBytes?: number | undefined;
+  readonly quotaLeftBytes?: number | undefined;
 };
 
 export type LeasedFile = {

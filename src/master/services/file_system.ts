@@ -356,8 +356,15 @@ function creations(ports: MasterServicePorts) {
         ...(options?.isReplayable === true && { isReplayable: true }),
         ...placementOf(options),
       });
-      const { firstBlockId: blockId, roomBytes, isNamed, isLazy, isPathFree } = info;
-      return { fileInfo: fileInfoToWire(info), blockId, roomBytes, isNamed, isLazy, isPathFree };
+      const { firstBlockId: blockId, quotaLeftBytes, isNamed, isLazy, isPathFree } = info;
+      return {
+        fileInfo: fileInfoToWire(info),
+        blockId,
+        quotaLeftBytes,
+        isNamed,
+        isLazy,
+        isPathFree,
+      };
     }),
     leaderUnary(ports, methods.GetNewBlockIdForFile, async ({ path, options }, context) => {
       // Our clients send an operation id here, Alluxio's do not.

@@ -168,9 +168,9 @@ export class Outbox {
       const windowBytes = Math.max(0, Math.min(this.#windowBytes, sender.sendWindowBytes));
       const frameBytesMax = Math.min(this.peer.maxFrameSize, output.turnBytesMax);
       const blockPrefix = this.#mustResizeTable ? NO_DYNAMIC_TABLE : null;
-      const room = { output, frameBytesMax, windowBytes, blockPrefix };
+      const limits = { output, frameBytesMax, windowBytes, blockPrefix };
       if (queue.isHeadersNext) {
-        const end = queue.putHeaders(room, at);
+        const end = queue.putHeaders(limits, at);
         if (end < 0) return at === start ? -1 : at;
         this.#mustResizeTable = false;
         at = end;
@@ -186,7 +186,7 @@ export class Outbox {
       const spareBytes = into.length - at - FRAME_HEADER_BYTES;
       if (spareBytes < Math.min(DATA_BYTES_MIN, queue.pendingBytes + 1))
         return at === start ? -1 : at;
-      const sentBytes = queue.putData(room, at);
+      const sentBytes = queue.putData(limits, at);
       at += FRAME_HEADER_BYTES + sentBytes;
       this.#windowBytes -= sentBytes;
       sender.sendWindowBytes -= sentBytes;

@@ -17,7 +17,7 @@ type Item = {
 };
 
 /** The output that frames are put into, and the limits for them. */
-export type FrameRoom = {
+export type FrameLimits = {
   readonly output: Output;
   /** Longest payload of a frame. */
   readonly frameBytesMax: number;
@@ -109,13 +109,13 @@ export class SendQueue {
    * Writes the first item, which is a header block. Adds CONTINUATION frames if one frame is not
    * enough. @returns where it ends; -1 when there is no room
    */
-  putHeaders(room: FrameRoom, start: number): number {
-    const { frameBytesMax } = room;
-    const into = room.output.buffer;
+  putHeaders(limits: FrameLimits, start: number): number {
+    const { frameBytesMax } = limits;
+    const into = limits.output.buffer;
     const item = this.#items[this.#first];
     if (item?.isHeaders !== true) return start;
     const { isEnd } = item;
-    const { blockPrefix } = room;
+    const { blockPrefix } = limits;
     const bytes = blockPrefix === null ? item.bytes : Buffer.concat([blockPrefix, item.bytes]);
     const frames = Math.max(1, Math.ceil(bytes.length / frameBytesMax));
     if (start + bytes.length + frames * FRAME_HEADER_BYTES > into.length) return -1;
@@ -142,8 +142,8 @@ export class SendQueue {
    * Writes one DATA frame, with data that comes before the next header block. @returns the length
    * of its payload
    */
-  putData(room: FrameRoom, start: number): number {
-    const { output, frameBytesMax, windowBytes } = room;
+  putData(limits: FrameLimits, start: number): number {
+    const { output, frameBytesMax, windowBytes } = limits;
     const into = output.buffer;
     const payload = start + FRAME_HEADER_BYTES;
     const end = Math.min(payload + Math.min(frameBytesMax, windowBytes), into.length);

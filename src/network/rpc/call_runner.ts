@@ -252,8 +252,8 @@ function statusFor(error: RockpoolError): Status {
   // Commands print other errors letter for letter as those of Alluxio do.
   if (!error.isOfStore || error.message.includes(error.remedy)) return status;
   const remedy = printable(error.remedy);
-  const hasRoom = encodeURI(status.details + remedy).length <= 2 * STATUS_CHARS_MAX;
-  return hasRoom ? { ...status, remedy } : status;
+  const fits = encodeURI(status.details + remedy).length <= 2 * STATUS_CHARS_MAX;
+  return fits ? { ...status, remedy } : status;
 }
 
 /**

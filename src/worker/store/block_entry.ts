@@ -1,5 +1,5 @@
 /**
- * What the worker knows about each of its blocks, and the answers to a search for room.
+ * What the worker knows about each of its blocks, and the answers to a search for space.
  * @module
  */
 import type { BlockId } from "../../base/common/ids.ts";
@@ -187,13 +187,13 @@ export class BlockEntry {
   }
 }
 
-/** Room was charged in this directory. The caller deletes the victims' files before it writes. */
+/** Space was charged in this directory. The caller deletes the victims' files before it writes. */
 export type Placement = {
   readonly kind: "placed";
   readonly directory: number;
   readonly victims: readonly BlockEntry[];
 };
-/** There may be room: the caller finds out whether these blocks are expendable, and asks again. */
+/** There may be space: the caller finds out whether these blocks are expendable, and asks again. */
 export type Questions = { readonly kind: "asking"; readonly blocks: readonly BlockEntry[] };
 
 /** Bytes of all tiers, by what keeps them from being free. */

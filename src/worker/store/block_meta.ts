@@ -39,7 +39,7 @@ import {
   unknownChecksums,
 } from "./page_checksums.ts";
 import { PartialFiles } from "./partial_files.ts";
-import { PromisedRoom } from "./promised_room.ts";
+import { ReservedSpace } from "./reserved_space.ts";
 
 /** Spare files kept for reuse: about as many as there are writers at a time. */
 const SPARES_MAX = 16;
@@ -77,7 +77,7 @@ type Spare = { readonly path: string; readonly lengthBytes: number };
 
 export class BlockDirectory {
   readonly root: string;
-  readonly promised: PromisedRoom;
+  readonly promised: ReservedSpace;
   readonly packs: Packs;
   readonly #prefix: string;
   readonly #disk: Disk;
@@ -99,7 +99,7 @@ export class BlockDirectory {
   }) {
     this.root = options.path;
     this.#prefix = join(options.path, "/");
-    this.promised = new PromisedRoom(options.disk);
+    this.promised = new ReservedSpace(options.disk);
     this.packs = new Packs(join(options.path, "packs"), options);
     this.#disk = options.disk;
     this.#isSynced = options.isSynced;
@@ -424,8 +424,8 @@ export class BlockDirectory {
   }
 
   /**
-   * @param path the temp file that needs the room
-   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has less than that free beside the room
+   * @param path the temp file that needs the space
+   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has less than that free beside the space
    * promised to others, even if the quota allows it
    */
   async requireFree(lengthBytes: number, path: string): Promise<void> {

@@ -27,7 +27,7 @@ import {
 const BLOCK_BYTES = CHUNK_BYTES + 100_000;
 const allNeeded: FileStatePort = { ask: async (blocks) => blocks.map(() => "needed") };
 
-/** A store with room for three blocks in MEM and, by default, for six on SSD. */
+/** A store with space for three blocks in MEM and, by default, for six on SSD. */
 function openTiers(
   folder: Folder,
   { disk = nodeDisk(), files = allSafe, high = 1, isSynced = false, ssd = 6, hdd = 0 } = {},
@@ -286,8 +286,8 @@ test("a store that syncs keeps new only copies out of memory, also when its disk
     const store = await openTiers(folder, { files, isSynced: true });
     const bytes = pattern(BLOCK_BYTES, 1);
     const put = async (block: BlockId, options: Partial<WriterOptions> = {}) => {
-      const room = { reserveBytes: 0, expectedBytes: BLOCK_BYTES, isPinned: false };
-      const writer = await store.createWriter(block, { ...room, ...options });
+      const space = { reserveBytes: 0, expectedBytes: BLOCK_BYTES, isPinned: false };
+      const writer = await store.createWriter(block, { ...space, ...options });
       try {
         await writer.append(Payload.of(bytes));
         await writer.commit();

@@ -16,7 +16,7 @@ import type { BlockDirectory } from "./block_meta.ts";
 import { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
 import { type DiskFile, unlessOfDisk } from "./disk.ts";
-import type { RoomMaker } from "./eviction/make_room.ts";
+import type { SpaceAllocator } from "./eviction/space_allocator.ts";
 import type { FileRemovals } from "./file_removals.ts";
 import type { OpenBlocks } from "./open_blocks.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
@@ -31,8 +31,8 @@ const READERS_LOOK_MS = 20;
 const FAILURES_MAX = 3;
 /** Rounds of questions to the master in one look for moves. */
 const QUESTION_ROUNDS_MAX = 4;
-/** Moves for one writer that needs room. */
-const MOVES_FOR_ROOM_MAX = 64;
+/** Moves for one writer that needs space. */
+const MOVES_FOR_SPACE_MAX = 64;
 
 export type MoverParts = {
   readonly tiers: StorageTiers;
@@ -43,7 +43,7 @@ export type MoverParts = {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Finds out whether blocks may be evicted. */
-  readonly room: () => RoomMaker;
+  readonly space: () => SpaceAllocator;
   /** Removes the files of blocks that were evicted for a move. */
   readonly evict: (victims: readonly BlockEntry[]) => Promise<void>;
   readonly onMoved: (entry: BlockEntry) => void;
@@ -91,8 +91,8 @@ export class BlockMover {
 
   /** Moves blocks until each lies where it should. */
   async settle(): Promise<void> {
-    const { moves, clock, room } = this.#parts;
-    const search = room().newSearch();
+    const { moves, clock, space } = this.#parts;
+    const search = space().newSearch();
     let [rounds, failures] = [0, 0];
     while (!this.#isClosed && failures < FAILURES_MAX) {
       const nowMs = clock.monotonicMs();
@@ -107,23 +107,23 @@ export class BlockMover {
   }
 
   /**
-   * Moves blocks that may not be evicted out of a directory until a writer has room.
-   * @param candidates the directories whose room would serve the writer
-   * @returns whether there is more room now
+   * Moves blocks that may not be evicted out of a directory until a writer has space.
+   * @param candidates the directories whose space would serve the writer
+   * @returns whether there is more space now
    */
-  async makeRoom(sizeBytes: number, candidates: readonly number[]): Promise<boolean> {
+  async freeSpace(sizeBytes: number, candidates: readonly number[]): Promise<boolean> {
     const { moves, clock } = this.#parts;
     let isAnyMoved = false;
-    for (let count = 0; count < MOVES_FOR_ROOM_MAX && !this.#isClosed; count++) {
+    for (let count = 0; count < MOVES_FOR_SPACE_MAX && !this.#isClosed; count++) {
       const times = { nowMs: clock.monotonicMs(), askBeforeMs: -Infinity };
-      const next = moves.forRoom(sizeBytes, candidates, times);
+      const next = moves.forSpace(sizeBytes, candidates, times);
       if (next === null) break;
       isAnyMoved = (await this.move(next)) || isAnyMoved;
     }
     return isAnyMoved;
   }
 
-  /** Makes a move for which room is charged. @returns false when the block stayed where it was */
+  /** Makes a move for which space is charged. @returns false when the block stayed where it was */
   move({ entry, placement }: Move): Promise<boolean> {
     // At once: evicted blocks have left the list already.
     const evicted = this.#parts.evict(placement.victims);

@@ -3,7 +3,7 @@
  *
  * Guarantees: bytes that do not match their checksum are never returned. A block appears complete
  * or not at all, even after kill -9. A block is not evicted while it is in use, pinned, too new for
- * the list of pinned files, or perhaps the only copy of its bytes. When there is no room, writes
+ * the list of pinned files, or perhaps the only copy of its bytes. When there is no space, writes
  * fail with RESOURCE_EXHAUSTED, and all blocks stay readable. Only this folder's modules change the
  * tiers and their directories.
  * @module
@@ -27,7 +27,7 @@ import { DirectoryHealth } from "./directory_health.ts";
 import { unlessOfDisk } from "./disk.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { LirsOrder } from "./eviction/lirs_order.ts";
-import { RoomMaker } from "./eviction/make_room.ts";
+import { SpaceAllocator } from "./eviction/space_allocator.ts";
 import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
 import { LocalBlock, type LocalWriterHost } from "./local_write.ts";
@@ -58,7 +58,7 @@ export class BlockStore {
   readonly #deps: BlockStoreDeps;
   readonly #tiers: StorageTiers;
   readonly #directories: Directories;
-  readonly #room: RoomMaker;
+  readonly #space: SpaceAllocator;
   readonly #reservations: Reservations;
   readonly #open = new OpenBlocks((entry) => this.#directories.open(entry));
   readonly #removals: FileRemovals;
@@ -93,13 +93,13 @@ export class BlockStore {
     });
     this.#mover = new BlockMover({
       ...{ ...deps, tiers, directories, removals, evict, moves, open: this.#open },
-      room: () => this.#room,
+      space: () => this.#space,
       onMoved: ({ id }) => this.#tell("added", id), // the masters learn its new tier
       onDamaged: (entry, reason) => this.#quarantineUnused(entry, reason),
     });
-    this.#room = new RoomMaker({
+    this.#space = new SpaceAllocator({
       ...{ ...deps, tiers, name: options.tiers.map(({ alias }) => alias).join(", ") },
-      moveAway: (bytes, candidates) => this.#mover.makeRoom(bytes, candidates),
+      moveAway: (bytes, candidates) => this.#mover.freeSpace(bytes, candidates),
       dropOverwritten: ({ blockId, bytes }) => this.#dropOverwritten(blockId, bytes),
       unfinished: () => this.#reservations.ids(),
     });
@@ -125,7 +125,7 @@ export class BlockStore {
       },
     });
     this.#reservations = new Reservations({
-      ...{ tiers, clock, evict, room: this.#room, isSynced: options.isSynced },
+      ...{ tiers, clock, evict, space: this.#space, isSynced: options.isSynced },
       has: (id) => this.has(id),
       whenGone: (id) =>
         this.recovery.pending(id) ??
@@ -341,16 +341,16 @@ export class BlockStore {
   }
 
   /**
-   * Notes that bytes of the tier were written to the under store: writers that wait for room may go
-   * on waiting.
+   * Notes that bytes of the tier were written to the under store: writers that wait for space may
+   * go on waiting.
    */
   notePersisting(): void {
-    this.#room.noteProgress();
+    this.#space.noteProgress();
   }
 
   /** Notes that bytes of a file that is being written arrived in the under store. */
   noteWriteThrough(): void {
-    this.#room.noteWriteThrough();
+    this.#space.noteWriteThrough();
   }
 
   /**
@@ -359,7 +359,7 @@ export class BlockStore {
    */
   notePersisted(id: BlockId): void {
     this.#tiers.notePersisted(id, this.#deps.clock.monotonicMs());
-    this.#room.noteProgress();
+    this.#space.noteProgress();
   }
 
   // --- Pooling
@@ -375,7 +375,7 @@ export class BlockStore {
 
   /** Whether an under store has the block. May ask the leader. */
   async isStored(entry: BlockEntry): Promise<boolean> {
-    if (!entry.isExpendable) await this.#room.newSearch().ask([entry], "other");
+    if (!entry.isExpendable) await this.#space.newSearch().ask([entry], "other");
     return entry.isExpendable;
   }
 
@@ -533,7 +533,7 @@ export class BlockStore {
 
   /**
    * Begins a block.
-   * @param reserveBytes room to reserve now; more is reserved as needed
+   * @param reserveBytes space to reserve now; more is reserved as needed
    * @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED
    */
   async createWriter(blockId: BlockId, options: WriterOptions): Promise<BlockWriter> {
@@ -632,8 +632,8 @@ export class BlockStore {
   ): Promise<void> {
     invariant(isPackable(payload.length), "a small block fits into a pack");
     invariant(this.recovery.isListed, "a pack is recovered before it is written");
-    const room = { reserveBytes: payload.length, ...options };
-    await this.#cachePacked(await this.#reserve(blockId, room), payload);
+    const space = { reserveBytes: payload.length, ...options };
+    await this.#cachePacked(await this.#reserve(blockId, space), payload);
   }
 
   async #cachePacked(reservation: Reservation, payload: Payload): Promise<void> {
@@ -731,7 +731,7 @@ export class BlockStore {
   }
 
   #commit(reservation: Reservation, lengthBytes: number): BlockEntry {
-    if (!reservation.isInUfs) this.#room.noteChange();
+    if (!reservation.isInUfs) this.#space.noteChange();
     const entry = this.#reservations.commit(reservation, lengthBytes);
     // A packed block's writer names it to the leader, and readers find a stored one by its owner.
     this.#tellOf("added", entry, reservation.isPinned ? "standbys" : "nobody");
@@ -741,7 +741,7 @@ export class BlockStore {
 
   // --- Moving
 
-  /** Moves a block to the highest tier soon, as far as there is room. */
+  /** Moves a block to the highest tier soon, as far as there is space. */
   promote(id: BlockId): void {
     const entry = this.#tiers.get(id);
     if (entry === undefined) return;
@@ -760,7 +760,7 @@ export class BlockStore {
     await this.recovery.listed;
     await this.recovery.inspect(id);
     return moveToMedium(
-      { tiers: this.#tiers, mover: this.#mover, room: this.#room, clock: this.#deps.clock },
+      { tiers: this.#tiers, mover: this.#mover, space: this.#space, clock: this.#deps.clock },
       id,
       mediumType,
     );
@@ -785,7 +785,7 @@ export class BlockStore {
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return wasInStore;
     this.#tiers.remove(entry);
-    this.#room.noteChange();
+    this.#space.noteChange();
     this.#tell("removed", blockId);
     const isIdle = entry.users === 0;
     const { directory, lengthBytes } = entry;
@@ -813,7 +813,7 @@ export class BlockStore {
   /** Removes every block that may be evicted. @returns the number of removed blocks */
   async removeAll(): Promise<number> {
     await this.recovery.listed;
-    const search = this.#room.newSearch();
+    const search = this.#space.newSearch();
     await search.ask(this.#tiers.undecided(search));
     let count = 0;
     for (const entry of this.#tiers.evictable(this.#deps.clock.monotonicMs())) {
@@ -840,7 +840,7 @@ export class BlockStore {
   }
 
   /**
-   * Deletes spare files that take more than `allowedBytes`, by default the directory's free room.
+   * Deletes spare files that take more than `allowedBytes`, by default the directory's free space.
    */
   async #trim(
     directory: number,
@@ -859,7 +859,7 @@ export class BlockStore {
     this.#tiers.remove(entry);
     this.#tell("removed", entry.id);
     await this.#removals.run([entry], () => this.#removeDamaged(entry, reason));
-    // The reader that found the damage still uses the entry. Its room is given back when the last
+    // The reader that found the damage still uses the entry. Its space is given back when the last
     // user leaves.
     invariant(entry.users > 0, "a block is quarantined by one of its readers");
   }

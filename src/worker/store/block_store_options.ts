@@ -24,7 +24,7 @@ export type TierOptions = {
   readonly watermarks?: Watermarks;
 };
 
-/** Blocks move down only when a writer or a hot block needs their room. */
+/** Blocks move down only when a writer or a hot block needs their space. */
 export const NO_WATERMARKS: Watermarks = { high: 1, low: 1 };
 
 export type BlockStoreOptions = {

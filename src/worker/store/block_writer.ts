@@ -14,7 +14,7 @@ import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type { TempFile } from "./block_meta.ts";
-import type { PlacementWish } from "./directory_quotas.ts";
+import type { PlacementRequest } from "./directory_quotas.ts";
 import type { DiskFile } from "./disk.ts";
 import { copyBegun, type OverflowWriter } from "./overflow/overflow_file.ts";
 import type { PageChecksumBuilder, PageChecksums } from "./page_checksums.ts";
@@ -36,28 +36,28 @@ export type WriterOptions = {
   /** Whether it is an extra replica, which gets only spare space. Default: false. */
   readonly isExtra?: boolean;
   /**
-   * Ends the wait for room. A full tier may get room while its files are being persisted. Left out:
-   * the writer does not wait.
+   * Ends the wait for space. A full tier may get space while its files are being persisted. Left
+   * out: the writer does not wait.
    */
   readonly waitSignal?: AbortSignal;
-  /** Longest wait for room; see RoomWish. */
+  /** Longest wait for space; see SpaceRequest. */
   readonly waitMaxMs?: number;
   /**
-   * How long the block may become. While there is plenty of room, all of it is reserved at the
+   * How long the block may become. While there is plenty of space, all of it is reserved at the
    * start, which saves time. Otherwise it is reserved once the block is longer than a chunk: so
-   * small files do not wait for room that they never use, and large ones, once begun, do not wait
+   * small files do not wait for space that they never use, and large ones, once begun, do not wait
    * for each other.
    */
   readonly expectedBytes?: number;
   /** The only directory that will do. */
   readonly directory?: number;
   /** Tier and medium that the client wants; the block goes elsewhere when they are full. */
-  readonly place?: Pick<PlacementWish, "level" | "mediumType" | "expectedBytes">;
+  readonly place?: Pick<PlacementRequest, "level" | "mediumType" | "expectedBytes">;
 };
 
 /** Functions of the store that a writer calls. */
 export interface WriterHost {
-  /** Reserves more room. @throws RockpoolError RESOURCE_EXHAUSTED */
+  /** Reserves more space. @throws RockpoolError RESOURCE_EXHAUSTED */
   extend(moreBytes: number): Promise<void>;
   /**
    * Runs `work`, which writes `lengthBytes`. Evicts blocks and runs it again when the disk is full.
@@ -67,7 +67,7 @@ export interface WriterHost {
   publish(checksums: PageChecksums): Promise<void>;
   /** Opens the temp file for reading. */
   openTemp(): Promise<DiskFile>;
-  /** Drops the temp file and gives the room back. */
+  /** Drops the temp file and gives the space back. */
   discard(): Promise<void>;
 }
 

@@ -16,12 +16,12 @@ export type DirectorySpec = {
   readonly quotaBytes: number;
 };
 
-/** Where a client wants a new block. Without room there, it goes elsewhere. */
-export type PlacementWish = {
+/** Where a client wants a new block. Without space there, it goes elsewhere. */
+export type PlacementRequest = {
   /** Level of the tier; negative ones count from the lowest tier, which is -1. */
   readonly level?: number | undefined;
   readonly mediumType?: string | undefined;
-  /** How long the block may become: a directory with that much room is preferred. */
+  /** How long the block may become: a directory with that much space is preferred. */
   readonly expectedBytes?: number | undefined;
   /** The only directories that may take the block; all when left out. */
   readonly among?: readonly number[] | undefined;
@@ -84,7 +84,7 @@ export class DirectoryQuotas {
   }
 
   /**
-   * Room left in a directory's quota; negative after the quota was lowered, 0 in a closed
+   * Space left in a directory's quota; negative after the quota was lowered, 0 in a closed
    * directory.
    */
   freeBytes(index: number): number {
@@ -126,7 +126,7 @@ export class DirectoryQuotas {
     this.#at(index).chargedBytes += bytes;
   }
 
-  /** Gives back reserved room, or the room of a removed block. */
+  /** Gives back reserved space, or the space of a removed block. */
   release(index: number, bytes: number): void {
     const directory = this.#at(index);
     directory.chargedBytes -= bytes;
@@ -134,21 +134,21 @@ export class DirectoryQuotas {
   }
 
   /**
-   * The directory with room that fits the wish best: by default the one with the most room in the
-   * highest tier that has any. Null when none has so much free.
+   * The directory with space that fits the request best: by default the one with the most space in
+   * the highest tier that has any. Null when none has so much free.
    */
-  best(sizeBytes: number, wish: PlacementWish): number | null {
+  best(sizeBytes: number, request: PlacementRequest): number | null {
     let best: number | null = null;
-    for (const index of wish.among ?? this.all) {
+    for (const index of request.among ?? this.all) {
       if (!this.canTake(index, sizeBytes)) continue;
-      if (best === null || this.#compare(index, best, wish) < 0) best = index;
+      if (best === null || this.#compare(index, best, request) < 0) best = index;
     }
     return best;
   }
 
-  /** Below 0 when directory `a` fits the wish better than `b`. */
-  #compare(a: number, b: number, wish: PlacementWish): number {
-    const { level: asked = 0, mediumType, expectedBytes = 0 } = wish;
+  /** Below 0 when directory `a` fits the request better than `b`. */
+  #compare(a: number, b: number, request: PlacementRequest): number {
+    const { level: asked = 0, mediumType, expectedBytes = 0 } = request;
     const fromTop = asked < 0 ? this.#lowestLevel + 1 + asked : asked;
     const wanted = Math.min(Math.max(fromTop, 0), this.#lowestLevel);
     const misses = (index: number) => {

@@ -1,7 +1,7 @@
 /**
  * Blocks without checksums that were found at start-up, until the master has said what they are.
  *
- * Alluxio left them, or their side files are lost. They take room, but are not listed: a master
+ * Alluxio left them, or their side files are lost. They take space, but are not listed: a master
  * that does not know them would have them removed, another cluster may use Alluxio's ids for other
  * bytes, and a power cut may have left them incomplete.
  * @module

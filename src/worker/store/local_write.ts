@@ -24,7 +24,7 @@ export type LocalBlockParts = {
   readonly directory: BlockDirectory;
   readonly host: LocalWriterHost;
   readonly isSynced: boolean;
-  /** Whether the client sends the rest to the worker when it is refused more room. */
+  /** Whether the client sends the rest to the worker when it is refused more space. */
   readonly mayOverflow: boolean;
 };
 
@@ -43,21 +43,21 @@ export class LocalBlock {
     return this.#parts.path;
   }
 
-  /** Reserves more room. @throws RockpoolError RESOURCE_EXHAUSTED */
+  /** Reserves more space. @throws RockpoolError RESOURCE_EXHAUSTED */
   async reserve(moreBytes: number): Promise<void> {
     await this.#parts.host.extend(moreBytes);
     await this.makeFree(moreBytes);
   }
 
   /**
-   * Evicts blocks until the disk has the reserved room, beside that of other such clients. Once the
-   * client writes, the worker cannot make room for it, and its write fails on a full disk. If no
-   * room can be made, the client may go on all the same: it may need less than it reserved.
+   * Evicts blocks until the disk has the reserved space, beside that of other such clients. Once
+   * the client writes, the worker cannot free space for it, and its write fails on a full disk. If
+   * no space can be made, the client may go on all the same: it may need less than it reserved.
    * @throws RockpoolError RESOURCE_EXHAUSTED instead, if the block may overflow
    */
   async makeFree(lengthBytes: number): Promise<void> {
     const { host, directory, mayOverflow } = this.#parts;
-    // The checksums need room, too, and at the commit the client cannot go on elsewhere.
+    // The checksums need space, too, and at the commit the client cannot go on elsewhere.
     const bytes = lengthBytes + (mayOverflow ? CHUNK_BYTES : 0);
     try {
       await host.fit(bytes, () => directory.requireFree(bytes, this.path));

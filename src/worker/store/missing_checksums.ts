@@ -19,7 +19,7 @@ export type MissingChecksumsParts = {
 
 /**
  * Handles one block at a time.
- * @returns false when some are still without, because a disk had no room for them or failed
+ * @returns false when some are still without, because a disk had no space for them or failed
  */
 export async function addMissingChecksums(
   parts: MissingChecksumsParts,

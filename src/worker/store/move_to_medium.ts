@@ -6,23 +6,23 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId } from "../../base/common/ids.ts";
 import type { Clock } from "../../base/world/ports.ts";
 import type { BlockMover } from "./block_mover.ts";
-import type { RoomMaker } from "./eviction/make_room.ts";
+import type { SpaceAllocator } from "./eviction/space_allocator.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
 type Parts = {
   readonly tiers: StorageTiers;
   readonly mover: BlockMover;
-  readonly room: RoomMaker;
+  readonly space: SpaceAllocator;
   readonly clock: Clock;
 };
 
 /**
  * @returns false when the block is in no tier
  * @throws RockpoolError FAILED_PRECONDITION when the worker has no such medium, RESOURCE_EXHAUSTED
- * when it has no room there
+ * when it has no space there
  */
 export async function moveToMedium(
-  { tiers, mover, room, clock }: Parts,
+  { tiers, mover, space, clock }: Parts,
   id: BlockId,
   mediumType: string,
 ): Promise<boolean> {
@@ -38,7 +38,7 @@ export async function moveToMedium(
       `Cannot move block ${id} to medium ${mediumType || "(none)"}: this worker has only ${[...new Set(quotas.all.map((index) => quotas.mediumOf(index)))].join(", ")}`,
       "Move it to a worker that has such a tier",
     );
-  const search = room.newSearch();
+  const search = space.newSearch();
   for (;;) {
     const times = { nowMs: clock.monotonicMs(), askBeforeMs: search.askBeforeMs };
     const placement = tiers.reserveMove(entry, fitting, "any", times);
@@ -49,7 +49,7 @@ export async function moveToMedium(
     else
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
-        `Cannot move block ${id} to medium ${mediumType}: ${placement === null ? "there is no room" : "it is in use, or the disk failed"}`,
+        `Cannot move block ${id} to medium ${mediumType}: ${placement === null ? "there is no space" : "it is in use, or the disk failed"}`,
         "Try again later, or give that medium a larger quota",
       );
   }

@@ -1,5 +1,5 @@
 /**
- * Room for blocks that are being written: reserves it, extends it, and makes more on a full disk.
+ * Space for blocks that are being written: reserves it, extends it, and makes more on a full disk.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
@@ -7,8 +7,8 @@ import { type BlockId, wholeIdOf } from "../../base/common/ids.ts";
 import type { Clock } from "../../base/world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
-import { MEMORY, type PlacementWish } from "./directory_quotas.ts";
-import type { RoomMaker } from "./eviction/make_room.ts";
+import { MEMORY, type PlacementRequest } from "./directory_quotas.ts";
+import type { SpaceAllocator } from "./eviction/space_allocator.ts";
 import { untilItFits } from "./retry_when_full.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
@@ -28,7 +28,7 @@ export type Reservation = {
   readonly isExtra: boolean;
   /** The disks, for a block that may not go to memory. */
   readonly among: readonly number[] | undefined;
-  /** Room reserved for the whole block before its first byte came; 0 if none was. */
+  /** Space reserved for the whole block before its first byte came; 0 if none was. */
   readonly aheadBytes: number;
   readonly waitSignal: AbortSignal | undefined;
   readonly waitMaxMs: number | undefined;
@@ -38,7 +38,7 @@ export type Reservation = {
 
 export type ReservationParts = {
   readonly tiers: StorageTiers;
-  readonly room: RoomMaker;
+  readonly space: SpaceAllocator;
   readonly clock: Clock;
   /** Whether new blocks are to survive a power cut. */
   readonly isSynced: boolean;
@@ -51,7 +51,7 @@ export type ReservationParts = {
   /** Removes the files of evicted blocks; some become spare files. */
   readonly evict: (victims: readonly BlockEntry[]) => Promise<void>;
   /**
-   * Deletes spare files that take more than `allowedBytes`, by default the directory's free room.
+   * Deletes spare files that take more than `allowedBytes`, by default the directory's free space.
    */
   readonly trim: (directory: number, allowedBytes?: number) => Promise<void>;
   readonly spareBytes: (directory: number) => number;
@@ -129,7 +129,7 @@ export class Reservations {
 
   /** Begins a block. @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
   async open(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
-    const { tiers, room, evict } = this.#parts;
+    const { tiers, space, evict } = this.#parts;
     await this.#claim(blockId, options.isInUfs === true);
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
     const among =
@@ -146,15 +146,15 @@ export class Reservations {
       waitMaxMs,
       isExposed: false,
     };
-    const wish = { expectedBytes: options.expectedBytes, ...options.place, among };
+    const request = { expectedBytes: options.expectedBytes, ...options.place, among };
     try {
-      const ahead = await this.#openAhead(options, wish);
+      const ahead = await this.#openAhead(options, request);
       this.#writing.set(blockId, ahead?.directory ?? null);
       // With a leading spread, V8 would create hidden classes for each reservation.
       if (ahead !== null) return Object.assign(rest, ahead);
-      const directory = await room.make(
+      const directory = await space.make(
         { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among, isExtra },
-        (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish, isExtra),
+        (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, request, isExtra),
         ({ victims }) => evict(victims),
       );
       this.#writing.set(blockId, directory);
@@ -179,29 +179,29 @@ export class Reservations {
   }
 
   /**
-   * Reserves room for a whole block before its first byte comes. Null when such reservations would
-   * exceed half of the worker's capacity, or when there is no room without asking the master.
+   * Reserves space for a whole block before its first byte comes. Null when such reservations would
+   * exceed half of the worker's capacity, or when there is no space without asking the master.
    */
   async #openAhead(
     { reserveBytes, expectedBytes: bytes = 0, isExtra }: WriterOptions,
-    wish: PlacementWish,
+    request: PlacementRequest,
   ): Promise<Pick<Reservation, "directory" | "bytes" | "aheadBytes"> | null> {
-    const { tiers, room, clock, evict } = this.#parts;
+    const { tiers, space, clock, evict } = this.#parts;
     const { capacityBytes } = tiers.quotas.usageOf();
     if (bytes <= reserveBytes || this.#aheadBytes + bytes > capacityBytes / 2) return null;
-    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, wish, isExtra);
+    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, request, isExtra);
     if (placement?.kind !== "placed") return null;
     this.#aheadBytes += bytes;
-    room.noteTaken();
+    space.noteTaken();
     await evict(placement.victims);
     return { directory: placement.directory, bytes, aheadBytes: bytes };
   }
 
   async extend(reservation: Reservation, moreBytes: number): Promise<void> {
-    const { tiers, room, evict, trim } = this.#parts;
+    const { tiers, space, evict, trim } = this.#parts;
     const { blockId, directory, among, isPinned, waitSignal, waitMaxMs, isExtra } = reservation;
     const openBytes = reservation.bytes;
-    await room.make(
+    await space.make(
       {
         blockId,
         bytes: moreBytes,
@@ -228,14 +228,14 @@ export class Reservations {
    * deletes spare files and then evicts blocks, and runs it again.
    */
   fit<T>(reservation: Reservation, lengthBytes: number, work: () => Promise<T>): Promise<T> {
-    const { room, evict, trim, spareBytes } = this.#parts;
+    const { space, evict, trim, spareBytes } = this.#parts;
     const { blockId, directory, isExtra } = reservation;
     return untilItFits(work, async () => {
       const bytes = Math.max(1, lengthBytes);
-      const wish = { blockId, bytes, waitSignal: undefined, directory, isExtra };
+      const request = { blockId, bytes, waitSignal: undefined, directory, isExtra };
       const isFreed =
         spareBytes(directory) > 0 ||
-        (await room.clear(wish, directory, ({ victims }) => evict(victims)));
+        (await space.clear(request, directory, ({ victims }) => evict(victims)));
       await trim(directory, 0);
       return isFreed;
     });

@@ -1,10 +1,10 @@
 /**
- * Writes again after making room, when a disk is full although its quota is not.
+ * Writes again after freeing space, when a disk is full although its quota is not.
  *
- * Files take whole pages of the disk, checksums and damaged blocks need room beside the blocks, and
- * other programs may write there. So a RAM disk that is just as large as the quota, as is usual, is
- * full before the quota is. Without this module nothing more could be written then, although cached
- * blocks could be evicted.
+ * Files take whole pages of the disk, checksums and damaged blocks need space beside the blocks,
+ * and other programs may write there. So a RAM disk that is just as large as the quota, as is
+ * usual, is full before the quota is. Without this module nothing more could be written then,
+ * although cached blocks could be evicted.
  * @module
  */
 
@@ -18,14 +18,14 @@ import { retry } from "../../base/world/waiting.ts";
 const TRIES_MAX = 5;
 
 /**
- * Runs `work`; while it fails because the disk is full, makes room and runs it again.
- * @param makeRoom resolves to false when no room can be made
+ * Runs `work`; while it fails because the disk is full, frees space and runs it again.
+ * @param freeSpace resolves to false when no space can be made
  * @throws what `work` throws: RockpoolError RESOURCE_EXHAUSTED when the disk stays full
  */
 export function untilItFits<T>(
   work: () => Promise<T>,
-  makeRoom: () => Promise<boolean>,
+  freeSpace: () => Promise<boolean>,
 ): Promise<T> {
-  const retryIf = (error: unknown) => isRockpoolError(error, "RESOURCE_EXHAUSTED") && makeRoom();
+  const retryIf = (error: unknown) => isRockpoolError(error, "RESOURCE_EXHAUSTED") && freeSpace();
   return retry({ attemptsMax: TRIES_MAX, retryIf }, () => work());
 }

@@ -12,7 +12,7 @@ const id = (container: number): BlockId => blockIdOf(BigInt(container), 0);
 const oneTier = (quotas: readonly number[]) =>
   new StorageTiers(quotas.map((quotaBytes) => ({ level: 0, mediumType: "MEM", quotaBytes })));
 
-/** Reserves room in a case where the tiers must not ask questions. */
+/** Reserves space in a case where the tiers must not ask questions. */
 function reserve(tiers: StorageTiers, sizeBytes: number, nowMs = 0): Placement | null {
   const outcome = tiers.reserve(sizeBytes, nowMs, -Infinity);
   assert.notEqual(outcome?.kind, "asking");

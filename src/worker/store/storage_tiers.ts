@@ -2,9 +2,9 @@
  * The worker's storage tiers: the quota of each directory, where each block lies, and which blocks
  * are evicted first.
  *
- * Pure. New blocks go to the highest tier with room, and there to the directory with the most room.
- * When no tier has room, the blocks that are coldest in `EvictionOrder` are evicted, wherever they
- * lie. `tier_moves.ts` keeps the coldest blocks in the lower tiers.
+ * Pure. New blocks go to the highest tier with space, and there to the directory with the most
+ * space. When no tier has space, the blocks that are coldest in `EvictionOrder` are evicted,
+ * wherever they lie. `tier_moves.ts` keeps the coldest blocks in the lower tiers.
  *
  * Invariants: a directory is charged for its blocks, for its reservations and for blocks that were
  * removed while somebody still reads them. A block is never evicted while it is in use, pinned,
@@ -12,7 +12,7 @@
  * leaves.
  *
  * This class does not know which files are in the under store. So `reserve` and `extend` may return
- * questions instead of room; the caller finds the answers, notes them with `noteExpendable` and
+ * questions instead of space; the caller finds the answers, notes them with `noteExpendable` and
  * `noteNeeded`, and tries again.
  * @module
  */
@@ -27,19 +27,19 @@ import {
   type Questions,
   type Usage,
 } from "./block_entry.ts";
-import { DirectoryQuotas, type DirectorySpec, type PlacementWish } from "./directory_quotas.ts";
+import { DirectoryQuotas, type DirectorySpec, type PlacementRequest } from "./directory_quotas.ts";
 import { type EvictionOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { ExtrasFirst } from "./eviction/extras_first.ts";
 
 /** Blocks that a waiting writer asks about each time. */
 const KEPT_MAX = 64;
 /**
- * Blocks to ask about at a time, even if fewer could make enough room: saves rounds of calls to the
- * master.
+ * Blocks to ask about at a time, even if fewer could make enough space: saves rounds of calls to
+ * the master.
  */
 export const QUESTIONS_MIN = 64;
 
-/** Room that a search has found in a directory so far. */
+/** Space that a search has found in a directory so far. */
 type Gain = {
   bytes: number;
   readonly victims: BlockEntry[];
@@ -54,7 +54,7 @@ export type SearchTimes = {
    * asked about.
    */
   readonly askBeforeMs: number;
-  /** Whether the room is for an extra replica. */
+  /** Whether the space is for an extra replica. */
   readonly isExtra?: boolean;
 };
 
@@ -124,9 +124,9 @@ export class StorageTiers {
   }
 
   /**
-   * Charges room for a new block in the highest tier that has it, in the directory with the most
-   * free room. If none has enough, evicts the coldest blocks of one directory: the one that gets
-   * enough room by the coldest blocks. Evicted blocks are no longer listed when this returns.
+   * Charges space for a new block in the highest tier that has it, in the directory with the most
+   * free space. If none has enough, evicts the coldest blocks of one directory: the one that gets
+   * enough space by the coldest blocks. Evicted blocks are no longer listed when this returns.
    * @param askBeforeMs blocks noted as needed at this time or later are not asked about again;
    * -Infinity: no block is asked about
    * @returns null, and nothing changed, when no directory can have that much free
@@ -135,12 +135,12 @@ export class StorageTiers {
     sizeBytes: number,
     nowMs: number,
     askBeforeMs: number,
-    wish: PlacementWish = {},
+    request: PlacementRequest = {},
     isExtra = false,
   ): Placement | Questions | null {
-    const directory = this.quotas.best(sizeBytes, wish);
+    const directory = this.quotas.best(sizeBytes, request);
     if (directory !== null) return this.#placeFree(directory, sizeBytes);
-    return this.#evictFor(wish.among ?? this.quotas.all, sizeBytes, {
+    return this.#evictFor(request.among ?? this.quotas.all, sizeBytes, {
       nowMs,
       askBeforeMs,
       isExtra,
@@ -165,11 +165,11 @@ export class StorageTiers {
   }
 
   /**
-   * Charges room in another directory for a block that is to move there, and marks the block as
+   * Charges space in another directory for a block that is to move there, and marks the block as
    * moving.
    * @param directories from the best to the worst
    * @param mayEvict "none"; "colder": blocks that are colder than this one; "any"
-   * @returns null, and nothing changed, when none of them has room
+   * @returns null, and nothing changed, when none of them has space
    */
   reserveMove(
     entry: BlockEntry,
@@ -257,7 +257,8 @@ export class StorageTiers {
   }
 
   /**
-   * The search found enough room in a directory: evicts the victims, or returns the open questions.
+   * The search found enough space in a directory: evicts the victims, or returns the open
+   * questions.
    */
   #settle(
     directory: number,
@@ -486,7 +487,7 @@ export class StorageTiers {
   }
 
   /**
-   * Removes a block from the list. Its room stays charged until it is released, because the file
+   * Removes a block from the list. Its space stays charged until it is released, because the file
    * still exists and may be in use.
    */
   remove(entry: BlockEntry): void {

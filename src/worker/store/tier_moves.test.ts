@@ -4,7 +4,7 @@ import fc from "fast-check";
 import type { BlockId } from "../../base/common/ids.ts";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry } from "./block_entry.ts";
-import type { DirectorySpec, PlacementWish } from "./directory_quotas.ts";
+import type { DirectorySpec, PlacementRequest } from "./directory_quotas.ts";
 import { LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { type Move, type MovePolicy, TierMoves } from "./tier_moves.ts";
@@ -32,9 +32,9 @@ function write(
   tiers: StorageTiers,
   container: number,
   lengthBytes: number,
-  options: { readonly isPersisted?: boolean; readonly wish?: PlacementWish } = {},
+  options: { readonly isPersisted?: boolean; readonly request?: PlacementRequest } = {},
 ): BlockEntry {
-  const placement = tiers.reserve(lengthBytes, 0, -Infinity, options.wish);
+  const placement = tiers.reserve(lengthBytes, 0, -Infinity, options.request);
   assert.ok(placement?.kind === "placed");
   const block = { id: id(container), directory: placement.directory, lengthBytes };
   const entry = tiers.commit(block, lengthBytes, 0);
@@ -75,11 +75,11 @@ test("new blocks go to the highest tier with room, or to the tier and medium tha
     write(tiers, 1, 60),
     write(tiers, 2, 60),
     write(tiers, 3, 40),
-    write(tiers, 4, 10, { wish: { level: -1 } }),
-    write(tiers, 5, 10, { wish: { level: 9 } }),
-    write(tiers, 6, 10, { wish: { mediumType: "SSD" } }),
-    write(tiers, 7, 10, { wish: { mediumType: "NVME", level: 1 } }),
-    write(tiers, 8, 60, { wish: { level: 1 } }),
+    write(tiers, 4, 10, { request: { level: -1 } }),
+    write(tiers, 5, 10, { request: { level: 9 } }),
+    write(tiers, 6, 10, { request: { mediumType: "SSD" } }),
+    write(tiers, 7, 10, { request: { mediumType: "NVME", level: 1 } }),
+    write(tiers, 8, 60, { request: { level: 1 } }),
   ].map((entry) => entry.directory);
   assert.deepEqual(levels, [0, 1, 0, 2, 2, 1, 1, 2]);
 });
@@ -87,8 +87,8 @@ test("new blocks go to the highest tier with room, or to the tier and medium tha
 test("a directory with room for the whole block is preferred to a higher tier without it", () => {
   const tiers = new StorageTiers([directory(0, 100), directory(1, 100)]);
   write(tiers, 1, 50);
-  assert.equal(write(tiers, 2, 0, { wish: { expectedBytes: 80 } }).directory, 1);
-  assert.equal(write(tiers, 3, 0, { wish: { expectedBytes: 30 } }).directory, 0);
+  assert.equal(write(tiers, 2, 0, { request: { expectedBytes: 80 } }).directory, 1);
+  assert.equal(write(tiers, 3, 0, { request: { expectedBytes: 30 } }).directory, 0);
 });
 
 test("full tiers evict the coldest block, wherever it lies", () => {
@@ -103,7 +103,7 @@ test("full tiers evict the coldest block, wherever it lies", () => {
 test("where blocks are synced, an only copy leaves the disks neither when hot nor for room", () => {
   const tiers = new StorageTiers([directory(0, 100), directory(1, 30), directory(2, 100)]);
   const moves = new TierMoves(tiers, { ...POLICY, isSynced: true });
-  const onHdd = (n: number) => write(tiers, n, 20, { isPersisted: false, wish: { level: 2 } });
+  const onHdd = (n: number) => write(tiers, n, 20, { isPersisted: false, request: { level: 2 } });
   const [only, persisted] = [onHdd(1), onHdd(2), onHdd(3)];
   read(tiers, only, 2);
   read(tiers, persisted, 2);
@@ -116,8 +116,8 @@ test("where blocks are synced, an only copy leaves the disks neither when hot no
 
   read(tiers, only, 2);
   assert.equal(moves.next({ nowMs: 0, askBeforeMs: 0 }), null);
-  assert.equal(moves.forRoom(100, [2], now()), null);
-  assert.equal(new TierMoves(tiers, POLICY).forRoom(100, [2], now())?.placement.directory, 0);
+  assert.equal(moves.forSpace(100, [2], now()), null);
+  assert.equal(new TierMoves(tiers, POLICY).forSpace(100, [2], now())?.placement.directory, 0);
 });
 
 test("a tier above its high watermark is emptied to the low one, its coldest blocks first", () => {
@@ -135,7 +135,7 @@ test("a tier above its high watermark is emptied to the low one, its coldest blo
 test("blocks move down into a full tier only in place of colder ones", () => {
   const tiers = new StorageTiers([directory(0, 100), directory(1, 100)]);
   const moves = new TierMoves(tiers, POLICY);
-  for (const n of [1, 2]) write(tiers, n, 50, { wish: { level: 1 } });
+  for (const n of [1, 2]) write(tiers, n, 50, { request: { level: 1 } });
   for (const n of [3, 4]) write(tiers, n, 50);
   read(tiers, tiers.get(id(2)) ?? assert.fail());
   assert.deepEqual(settle(tiers, moves), [3]);
@@ -146,7 +146,7 @@ test("a block that is read twice moves up; cold blocks make room for it", () => 
   const tiers = new StorageTiers([directory(0, 100), directory(1, 1000)]);
   const moves = new TierMoves(tiers, POLICY);
   for (const n of [1, 2, 3, 4]) write(tiers, n, 20, { isPersisted: false });
-  const low = write(tiers, 5, 30, { wish: { level: 1 } });
+  const low = write(tiers, 5, 30, { request: { level: 1 } });
   read(tiers, low);
   assert.deepEqual(settle(tiers, moves), []);
   read(tiers, low);
@@ -163,7 +163,7 @@ test("blocks leave a closed directory, pinned ones, too", () => {
   const entries = [1, 2, 3].map((n) => write(tiers, n, 60, { isPersisted: false }));
   tiers.setPinned(new Set([fileIdOfBlock(id(1))]), 0, 0);
   tiers.quotas.close(0);
-  assert.deepEqual(settle(tiers, moves), []); // no other directory has room
+  assert.deepEqual(settle(tiers, moves), []); // no other directory has space
   tiers.remove(entries[2] ?? assert.fail());
   tiers.quotas.release(2, 60);
   assert.deepEqual(settle(tiers, moves, 20_000), [1]);
@@ -172,9 +172,9 @@ test("blocks leave a closed directory, pinned ones, too", () => {
 
 test("blocks leave a closed directory for a higher tier only when no other has room", () => {
   const tiers = new StorageTiers([directory(0, 200), directory(1, 200), directory(1, 100)]);
-  const wish = { level: 1 };
-  const entries = [1, 2].map((n) => write(tiers, n, 60, { isPersisted: false, wish }));
-  write(tiers, 3, 60, { wish });
+  const request = { level: 1 };
+  const entries = [1, 2].map((n) => write(tiers, n, 60, { isPersisted: false, request }));
+  write(tiers, 3, 60, { request });
   tiers.quotas.close(1);
   assert.deepEqual(settle(tiers, new TierMoves(tiers, POLICY)), [1, 2]);
   assert.deepEqual(
@@ -189,11 +189,11 @@ test("forRoom() moves blocks that may not be evicted to where there is room", ()
   for (const n of [1, 2]) write(tiers, n, 30, { isPersisted: false });
   write(tiers, 3, 60, { isPersisted: false });
   assert.equal(tiers.reserve(60, 0, -Infinity), null);
-  const move = moves.forRoom(60, [0, 1], now());
+  const move = moves.forSpace(60, [0, 1], now());
   assert.ok(move !== null);
   carryOut(tiers, move);
   assert.equal(tiers.reserve(60, 0, -Infinity)?.kind, "placed");
-  assert.equal(moves.forRoom(60, [0, 1], now()), null); // not enough room in all
+  assert.equal(moves.forSpace(60, [0, 1], now()), null); // not enough space in all
 });
 
 type Step =

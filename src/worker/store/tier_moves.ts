@@ -3,11 +3,11 @@
  * full, hot blocks up, and blocks out of directories that fail.
  *
  * Pure. A tier whose use passes its high watermark is emptied to the low one, its coldest blocks
- * first; the lowest tier has no watermarks, because its blocks are evicted only when their room is
+ * first; the lowest tier has no watermarks, because its blocks are evicted only when their space is
  * needed. A hot block moves up while the higher tier is filled to at most `promoteRatio`. When it
- * is fuller than that, its cold blocks make room first (`isAligned`). Pinned blocks stay where they
- * are, except in a directory that fails. Where blocks are synced, one that may be the only copy
- * leaves the disks for memory only from a directory that fails.
+ * is fuller than that, its cold blocks free space first (`isAligned`). Pinned blocks stay where
+ * they are, except in a directory that fails. Where blocks are synced, one that may be the only
+ * copy leaves the disks for memory only from a directory that fails.
  * @module
  */
 import { isPartialId } from "../../base/common/ids.ts";
@@ -32,7 +32,7 @@ export type MovePolicy = Promotion & {
   readonly isSynced: boolean;
 };
 
-/** Room is charged in the new directory, and `entry.isMoving` is set. */
+/** Space is charged in the new directory, and `entry.isMoving` is set. */
 export type Move = {
   readonly kind: "move";
   readonly entry: BlockEntry;
@@ -156,8 +156,8 @@ export class TierMoves {
       if (this.#canLeaveTier(entry, times.nowMs)) {
         const placement = this.#placeAbove(entry, times);
         if (placement !== null) return asMove(entry, placement);
-        const room = this.#policy.isAligned ? this.#makeRoomAbove(entry, times) : null;
-        if (room !== null) return room;
+        const demotion = this.#policy.isAligned ? this.#freeSpaceAbove(entry, times) : null;
+        if (demotion !== null) return demotion;
       }
       // A block in use is noted as hot again when its last reader leaves.
       this.#tiers.setHot(entry, false);
@@ -175,7 +175,7 @@ export class TierMoves {
   }
 
   /** Empties the highest tier that could hold the block, and moves its first block down. */
-  #makeRoomAbove(entry: BlockEntry, times: SearchTimes): Move | Questions | null {
+  #freeSpaceAbove(entry: BlockEntry, times: SearchTimes): Move | Questions | null {
     const { quotas } = this.#tiers;
     const above = this.#above(entry).find((index) => quotas.canEverTake(index, entry.lengthBytes));
     if (above === undefined) return null;
@@ -184,11 +184,11 @@ export class TierMoves {
   }
 
   /**
-   * A move that helps to make room for a writer, when no block may be evicted: files that are not
-   * persisted move to directories with free room.
-   * @param candidates room is made in the one of them that has most
+   * A move that helps to free space for a writer, when no block may be evicted: files that are not
+   * persisted move to directories with free space.
+   * @param candidates space is made in the one of them that has most
    */
-  forRoom(sizeBytes: number, candidates: readonly number[], times: SearchTimes): Move | null {
+  forSpace(sizeBytes: number, candidates: readonly number[], times: SearchTimes): Move | null {
     const { quotas } = this.#tiers;
     const [target] = candidates
       .filter((index) => !quotas.isClosed(index) && quotas.canEverTake(index, sizeBytes))

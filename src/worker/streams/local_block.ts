@@ -17,7 +17,7 @@ import type {
   OpenLocalBlockResponseInit,
 } from "../../network/proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../network/rpc/service.ts";
-import { ALLUXIO_WAIT_MAX_MS } from "../store/eviction/make_room.ts";
+import { ALLUXIO_WAIT_MAX_MS } from "../store/eviction/space_allocator.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import type { BlockHold } from "../store/short_circuit.ts";
 import { forJava } from "./java_errors.ts";
@@ -86,13 +86,13 @@ export function createLocalBlockHandler(
           const isPinned = request.pinOnCreate === true;
           // Such a client does not wait for room: it goes on with UFS_FALLBACK_BLOCK.
           const mayOverflow = request.cleanupOnFailure === false;
-          const room = {
+          const options = {
             ...(!mayOverflow && { waitSignal: context.signal, waitMaxMs: ALLUXIO_WAIT_MAX_MS }),
             reserveBytes: bytes,
             isPinned,
             place: placeOf(request),
           };
-          write = await store.createLocal(blockId, room, mayOverflow);
+          write = await store.createLocal(blockId, options, mayOverflow);
           localWrites.add(blockId, write);
           out.send({ path: write.path });
         } else if (request.onlyReserveSpace === true) {

@@ -4,7 +4,7 @@ import type { BlockId } from "../../base/common/ids.ts";
 import { FakeTime } from "../../base/world/time_fixture.ts";
 import { nodeDisk } from "../store/disk.ts";
 import { LocalBlock, type LocalBlockParts } from "../store/local_write.ts";
-import { PromisedRoom } from "../store/promised_room.ts";
+import { ReservedSpace } from "../store/reserved_space.ts";
 import { LocalWrites } from "./local_writes.ts";
 
 test("a block with which no stream goes on is given up, also when its disk fails", async () => {
@@ -13,7 +13,7 @@ test("a block with which no stream goes on is given up, also when its disk fails
     discardCount += 1;
     throw new Error("EIO");
   };
-  const directory = { promised: new PromisedRoom(nodeDisk()) };
+  const directory = { promised: new ReservedSpace(nodeDisk()) };
   const block = new LocalBlock({ host: { discard }, directory } as unknown as LocalBlockParts);
   const time = new FakeTime();
   const writes = new LocalWrites(time);

@@ -262,10 +262,10 @@ class BlockRead {
       if (this.#progress.isEnough) return;
       using data = piece.slice(at, at + chunkBytes);
       const crcs = wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
-      const hasRoom = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
+      const hasCapacity = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
       this.#position += data.length;
       this.#deps.counters.bytesSent += data.length;
-      if (!hasRoom) await Promise.race([this.#out.drained(), this.#progress.over]);
+      if (!hasCapacity) await Promise.race([this.#out.drained(), this.#progress.over]);
     }
   }
 

@@ -36,7 +36,7 @@ import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.t
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { BlockWriter } from "../store/block_writer.ts";
-import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/eviction/make_room.ts";
+import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/eviction/space_allocator.ts";
 import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
 import { forJava } from "./java_errors.ts";

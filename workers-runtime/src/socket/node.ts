@@ -116,7 +116,7 @@ class NodeSocket {
       host,
       port: Number(url.port) || (isSecure ? 443 : 80),
       onread: {
-        buffer: () => this.#room(),
+        buffer: () => this.#buffer(),
         callback: (count: number) => {
           this.#arrived(count);
           return true;
@@ -168,7 +168,7 @@ class NodeSocket {
   }
 
   /** The buffer for the next read. */
-  #room(): Buffer {
+  #buffer(): Buffer {
     const from = this.#messageBytes;
     return this.#missingBytes > 0
       ? this.#message.subarray(from, from + this.#missingBytes)

@@ -438,7 +438,7 @@ export type JournalEvent =
       readonly heirAddress: string;
     }
   /**
-   * The disk is full. This member neither leads nor votes until there is room; it checks every
+   * The disk is full. This member neither leads nor votes until there is space; it checks every
    * second.
    */
   | { readonly kind: "readOnly"; readonly message: string; readonly remedy: string }

@@ -174,7 +174,7 @@ export interface JournalSystem<R> {
   removeMember(address: string): Promise<void>;
   /**
    * Writes a checkpoint of this master's state now, and trims the log up to the previous one.
-   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has no room
+   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has no space
    */
   checkpoint(): Promise<StatePosition>;
   /** Transfers leadership if this master leads and a member can take over, then closes. */

@@ -181,7 +181,7 @@ async function attempt(act: Act, before: MemoryFileSystem, fault: DiskFault): Pr
   });
   const master = new Master(fileSystem);
   await master.store.open();
-  // A failed log never answers, and an image without room is tried again later, so the wait is
+  // A failed log never answers, and an image without space is tried again later, so the wait is
   // limited.
   const isOver = new Promise<void>((resolve) => setTimeout(resolve, 30));
   const done = act(master, fileSystem).then(

@@ -270,7 +270,7 @@ export class CheckpointStore {
    * @param isWanted asked after each part
    * @throws RockpoolError NOT_FOUND or UNAVAILABLE from the transport; CANCELLED when it is not
    * wanted any more; DATA_LOSS when the file is damaged (it is removed, and the next try starts
-   * anew); RESOURCE_EXHAUSTED when the disk has no room for it beside the log; and errors of the
+   * anew); RESOURCE_EXHAUSTED when the disk has no space for it beside the log; and errors of the
    * file system
    */
   fetch(
@@ -334,7 +334,7 @@ export class CheckpointStore {
     { index, term }: Position,
     isWanted: () => boolean,
   ): Promise<void> {
-    let isRoomKnown = false;
+    let isSpaceKnown = false;
     for (let offsetBytes = file.sizeSync(); ; ) {
       if (!isWanted())
         throw new RockpoolError("CANCELLED", `The checkpoint of entry ${index} is not wanted now`);
@@ -353,8 +353,8 @@ export class CheckpointStore {
       }
       if (chunk.bytes.length === 0 && offsetBytes < chunk.totalBytes)
         throw new RockpoolError("UNAVAILABLE", `The checkpoint of entry ${index} ended early`);
-      if (!isRoomKnown) await this.#requireRoom(index, chunk.totalBytes, offsetBytes);
-      isRoomKnown = true;
+      if (!isSpaceKnown) await this.#requireSpace(index, chunk.totalBytes, offsetBytes);
+      isSpaceKnown = true;
       await writeFully(file, chunk.bytes, offsetBytes);
       offsetBytes += chunk.bytes.length;
       if (offsetBytes >= chunk.totalBytes) return;
@@ -362,7 +362,7 @@ export class CheckpointStore {
   }
 
   /** Refuses a checkpoint that would take the space that the log needs. */
-  async #requireRoom(index: number, totalBytes: number, offsetBytes: number): Promise<void> {
+  async #requireSpace(index: number, totalBytes: number, offsetBytes: number): Promise<void> {
     const { fileSystem, folder, reserveBytes = 0 } = this.#options;
     const freeBytes = await fileSystem.freeBytes(folder);
     if (freeBytes >= totalBytes - offsetBytes + reserveBytes) return;

@@ -300,7 +300,7 @@ test("a single master makes a checkpoint before it drops a damaged log, so that 
   const bytes = readFileSync(first);
   bytes.fill(0x55, 100_000, 100_064);
   writeFileSync(first, bytes);
-  // Without room for the checkpoint, nothing is dropped.
+  // Without space for the checkpoint, nothing is dropped.
   node.machine.imageFault = "ENOSPC";
   await assert.rejects(cluster.start(node), (error) => {
     assert.ok(isRockpoolError(error, "RESOURCE_EXHAUSTED"), String(error));

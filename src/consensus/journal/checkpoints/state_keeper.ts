@@ -3,7 +3,7 @@
  * state; it is asked to write images and to install them, one thing at a time.
  *
  * - A checkpoint is made after a number of entries, or after a while if there were some. Each
- *   member makes its own, at different moments. Without room on the disk it is tried again later; a
+ *   member makes its own, at different moments. Without space on the disk it is tried again later; a
  *   master never stops for that.
  * - Two are kept. The log may be trimmed up to the older one: if the newer one is found damaged,
  *   nothing is missing.
@@ -157,7 +157,7 @@ export class StateKeeper {
 
   /**
    * Makes a checkpoint now, or waits for the one that is being made.
-   * @throws RockpoolError RESOURCE_EXHAUSTED without room; FAILED_PRECONDITION before this master
+   * @throws RockpoolError RESOURCE_EXHAUSTED without space; FAILED_PRECONDITION before this master
    * is a member
    */
   make(): Promise<StatePosition> {

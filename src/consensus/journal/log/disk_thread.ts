@@ -7,11 +7,12 @@
  * other bytes are copied into `data`. `job` describes the job, and `control` says whose turn it is.
  * A thread that sees a change of `control` also sees all that was stored before it.
  * ```
- * control i32: 0 count of jobs asked for   1 count of jobs done   2 outcome of the last: 0 well, 1 a write, 2 fdatasync failed
+ * control i32: 0 count of jobs asked for   1 count of jobs done   2 outcome of the last: 0 well, 1
+ * a write, 2 fdatasync failed
  *              3 length of its failure   4 its duration in microseconds
- * job     f64: descriptor, count of parts, then of each: position, length, offset of its bytes, 1 if they lie in `encoded`
- * data     u8: bytes to be written; of a failure, its code and message as JSON
- * ```
+ * job     f64: descriptor, count of parts, then of each: position, length, offset of its bytes, 1
+ * if they lie in `encoded` data     u8: bytes to be written; of a failure, its code and message as
+ * JSON ```
  * @module
  */
 import { fdatasyncSync } from "node:fs";
@@ -21,7 +22,7 @@ import { invariant } from "../../../base/common/invariant.ts";
 import { BATCH_BYTES_MAX } from "../../../base/common/limits.ts";
 import { SyncError, type WritePart, writeFullySync } from "./file_system.ts";
 
-/** Room for a batch and its descriptors. Larger writes go through libuv's pool. */
+/** Space for a batch and its descriptors. Larger writes go through libuv's pool. */
 const DATA_BYTES = BATCH_BYTES_MAX + 64 * 1024;
 const PARTS_MAX = 4;
 const PART_FIELDS = 4;

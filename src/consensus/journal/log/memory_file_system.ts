@@ -331,8 +331,8 @@ export class MemoryFileSystem implements JournalFileSystem {
       return;
     }
     // Doubles the buffer, so that a file that grows in small pieces is not copied each time.
-    const room = new ArrayBuffer(file.current.length === 0 ? sizeBytes : 2 * sizeBytes);
-    const grown = new Uint8Array(room, 0, sizeBytes);
+    const memory = new ArrayBuffer(file.current.length === 0 ? sizeBytes : 2 * sizeBytes);
+    const grown = new Uint8Array(memory, 0, sizeBytes);
     grown.set(file.current);
     file.current = grown;
   }
@@ -340,8 +340,8 @@ export class MemoryFileSystem implements JournalFileSystem {
   #write(path: string, file: MemoryFile, bytes: Uint8Array, at: number): number {
     const isShort = this.#meet(path, bytes.length > 1) === "short";
     let count = isShort ? bytes.length >> 1 : bytes.length;
-    const roomBytes = this.capacityBytes - this.usedBytes;
-    const lackBytes = at + count - file.current.length - roomBytes;
+    const freeBytes = this.capacityBytes - this.usedBytes;
+    const lackBytes = at + count - file.current.length - freeBytes;
     if (lackBytes > 0) count -= Math.min(count, lackBytes);
     if (count === 0 && bytes.length > 0) throw failure("ENOSPC", path);
     if (at + count > file.current.length) this.#grow(path, file, at + count);

@@ -10,8 +10,8 @@
  * ```
  * | type | index | term | payload |
  * |---|---|---|---|
- * | 1 entry-command, 2 entry-noop, 3 entry-config, 8 entry-commands | its index | its term | its bytes |
- * | 4 (was hardState in format 1) | | | |
+ * | 1 entry-command, 2 entry-noop, 3 entry-config, 8 entry-commands | its index | its term | its
+ * bytes | | 4 (was hardState in format 1) | | | |
  * | 5 truncateFrom | first index that is void | 0 | empty |
  * | 6 pad | 0 | 0 | zeros |
  * | 7 batchHead | last index after the batch | term of that entry | 80 B, below |
@@ -201,7 +201,7 @@ export function getHardState(view: DataView, at: number): HardState {
 
 /**
  * Writes a record at `at`.
- * @param into must have room for it
+ * @param into must have space for it
  * @param view a view on all of `into`; pass it when writing many records
  * @returns the offset after the record
  */
@@ -320,7 +320,7 @@ function decodeFields(bytes: Uint8Array, view: DataView, at: number, end: number
 }
 
 /**
- * Size of a batch whose records take `recordsBytes`: whole pages, with room for the pad's header.
+ * Size of a batch whose records take `recordsBytes`: whole pages, with space for the pad's header.
  */
 export function batchBytes(recordsBytes: number): number {
   const least = BATCH_HEAD_BYTES + recordsBytes + RECORD_HEADER_BYTES;

@@ -7,7 +7,7 @@ import { codeOf } from "../../../base/common/errors.ts";
 import type { JournalFile } from "./file_system.ts";
 import { WAL_PAGE_BYTES } from "./record.ts";
 
-/** Room for any batch and some pages of the next one; whole pages. */
+/** Space for any batch and some pages of the next one; whole pages. */
 export const WINDOW_BYTES = 512 * WAL_PAGE_BYTES;
 
 export interface SegmentBytes {
@@ -51,7 +51,7 @@ export class SegmentWindow implements SegmentBytes {
     );
   }
 
-  /** Fills the buffer from `start` on, beyond `end` if it has room. */
+  /** Fills the buffer from `start` on, beyond `end` if it has space. */
   #fill(start: number, end: number): void {
     if (end - start > this.#buffer.bytes.length) this.#buffer.bytes = new Uint8Array(end - start);
     const { bytes } = this.#buffer;

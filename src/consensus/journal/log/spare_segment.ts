@@ -2,9 +2,9 @@
  * The segment after the current one. It is filled with zeros in the background, so that no batch
  * waits for it.
  *
- * When the disk has no room for it, this is reported once and tried again whenever there seems to
- * be room. The log goes on in its current segment. Only a batch that needs the next segment fails
- * for lack of room.
+ * When the disk has no space for it, this is reported once and tried again whenever there seems to
+ * be space. The log goes on in its current segment. Only a batch that needs the next segment fails
+ * for lack of space.
  * @module
  */
 import { join } from "node:path";

@@ -274,7 +274,7 @@ test("Wal reads segments piece by piece after a restart, and keeps none of their
   await again.wal.close();
 });
 
-/** A disk that has no room for more files while `isFull` is set. */
+/** A disk that has no space for more files while `isFull` is set. */
 class FullDisk extends MemoryFileSystem {
   isFull = false;
   askedCount = 0;

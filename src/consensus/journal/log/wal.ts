@@ -57,7 +57,7 @@ import { type Batch, WriteQueue } from "./write_queue.ts";
 
 /** Idle time before a descriptor is written alone. Longer than a client pauses between changes. */
 const IDLE_MS = 50;
-/** How often a full disk is checked for room. */
+/** How often a full disk is checked for space. */
 const SPARE_RETRY_MS = 5000;
 type Segment = {
   readonly file: JournalFile;
@@ -311,8 +311,8 @@ export class Wal implements RaftStorage {
   }
 
   #batchBytesMax(): number {
-    const room = this.#options.segmentBytes - dataOffsetOf(this.#options.segmentBytes);
-    return Math.min(BATCH_BYTES_MAX, Math.floor(room / 2));
+    const capacity = this.#options.segmentBytes - dataOffsetOf(this.#options.segmentBytes);
+    return Math.min(BATCH_BYTES_MAX, Math.floor(capacity / 2));
   }
 
   async #writeBatch(batch: Batch): Promise<void> {
@@ -320,8 +320,8 @@ export class Wal implements RaftStorage {
     let segment = this.#current;
     if (segment === null || segment.offsetBytes + sizeBytes > segment.identity.segmentBytes)
       segment = await this.#roll();
-    const room = segment.identity.segmentBytes - segment.identity.dataOffset;
-    invariant(sizeBytes <= room, "a batch fits into a segment");
+    const capacity = segment.identity.segmentBytes - segment.identity.dataOffset;
+    invariant(sizeBytes <= capacity, "a batch fits into a segment");
     const { sequence } = segment.identity;
     const begin = segment.offsetBytes;
     const state = this.#stateToWrite();

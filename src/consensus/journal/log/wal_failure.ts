@@ -8,7 +8,7 @@ import type { LogIndex } from "../../../base/common/ids.ts";
 const NO_SPACE: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT"]);
 
 /**
- * readOnly: nothing acknowledged is lost, and a later `openWal` may find room. fatal: the process
+ * readOnly: nothing acknowledged is lost, and a later `openWal` may find space. fatal: the process
  * must exit with `exitCode`.
  */
 export type WalFailure = {

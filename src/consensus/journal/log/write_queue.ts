@@ -51,7 +51,7 @@ export class WriteQueue {
     let recordsBytes = 0;
     let mustWrite = false;
     let done = 0;
-    const hasRoom = (sizeBytes: number) =>
+    const hasCapacity = (sizeBytes: number) =>
       recordCount === 0 ||
       (recordsBytes + sizeBytes <= bytesMax && recordCount < BATCH_ENTRIES_MAX);
     for (const item of this.#items) {
@@ -59,7 +59,7 @@ export class WriteQueue {
         callbacks.push(item.done);
         mustWrite ||= item.mustWrite;
       } else if (item.kind === "truncateFrom") {
-        if (!hasRoom(RECORD_HEADER_BYTES)) break;
+        if (!hasCapacity(RECORD_HEADER_BYTES)) break;
         items.push(item);
         this.#truncationCount -= 1;
         recordCount += 1;
@@ -70,7 +70,7 @@ export class WriteQueue {
         let to = from;
         for (let entry = entries[to]; entry !== undefined; entry = entries[to]) {
           const sizeBytes = RECORD_HEADER_BYTES + entry.payload.length;
-          if (!hasRoom(sizeBytes)) break;
+          if (!hasCapacity(sizeBytes)) break;
           recordCount += 1;
           recordsBytes += sizeBytes;
           to += 1;

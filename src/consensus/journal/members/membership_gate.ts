@@ -142,10 +142,10 @@ export class MembershipGate {
 
   /** @returns false when the disk is full, so that the incarnation could not be noted */
   #keep({ address, incarnation }: Greeting, mayReplace: boolean): boolean {
-    return this.#hasRoomTo((pins) => pins.keep(address, incarnation, mayReplace));
+    return this.#hasSpaceTo((pins) => pins.keep(address, incarnation, mayReplace));
   }
 
-  #hasRoomTo(act: (pins: GateOptions["pins"]) => void): boolean {
+  #hasSpaceTo(act: (pins: GateOptions["pins"]) => void): boolean {
     try {
       act(this.#options.pins);
       return true;
@@ -166,13 +166,13 @@ export class MembershipGate {
 
   /**
    * Stores the membership that names this joiner, as the first member that it lets in says.
-   * @returns a refusal when the disk has no room for that
+   * @returns a refusal when the disk has no space for that
    */
   #takenInRefusal(namesAsOf: LogIndex | null): Refusal | null {
     const { identity } = this.#options;
     if (namesAsOf === null || identity.standing !== "joiner" || this.#memberAsOf() !== null)
       return null;
-    if (this.#hasRoomTo((pins) => pins.noteTakenIn(namesAsOf))) return null;
+    if (this.#hasSpaceTo((pins) => pins.noteTakenIn(namesAsOf))) return null;
     return refusal("notMember", `${identity.address} has no room to note that it is a member`);
   }
 }

@@ -11,8 +11,8 @@
  * | type | body | who |
  * |---|---|---|
  * | 1 hello | {@link Hello} | first frame of the side that dialled |
- * | 2 answer | {@link HelloAnswer} | the other side: messages may follow, or, with a refusal, the connection is closed |
- * | 3 message | one message of Raft | dialling side |
+ * | 2 answer | {@link HelloAnswer} | the other side: messages may follow, or, with a refusal, the
+ * connection is closed | | 3 message | one message of Raft | dialling side |
  * | 4 ping, 5 pong | empty | dialling side, and its answer |
  * | 6 fetch | {@link Fetch} | dialling side of a connection for checkpoints, one at a time |
  * | 7 chunk | {@link Chunk} | its answer |
@@ -49,7 +49,7 @@ export const FRAME_HEADER_BYTES = 20;
 const FRAME_VERSION = 3;
 export const PROTOCOL_VERSION = 3;
 /**
- * Room for an append of the largest size, one more entry of the largest size, and their framing.
+ * Space for an append of the largest size, one more entry of the largest size, and their framing.
  */
 export const FRAME_BYTES_MAX = 4 * ENTRY_BYTES_MAX;
 /** Limit before the peer is known: enough for a greeting with its addresses. */

@@ -111,7 +111,7 @@ export class PeerLink {
     return this.#isReady;
   }
 
-  /** Number of messages dropped for lack of a connection or of room in its buffer. */
+  /** Number of messages dropped for lack of a connection or of space in its buffer. */
   get droppedCount(): number {
     return this.#droppedCount;
   }

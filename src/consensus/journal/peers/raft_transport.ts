@@ -49,11 +49,11 @@ const CHECKPOINT_IDLE_MS = 60_000;
 const PAUSE_MIN_MS = 1000;
 /**
  * Limit for connections without a greeting; the oldest is closed first. Members need one each; the
- * rest is room for their redials.
+ * rest is space for their redials.
  */
 const STRANGERS_MAX = 64;
 /**
- * Limit for peers. Memberships are much smaller; the rest is room for newer members, of which the
+ * Limit for peers. Memberships are much smaller; the rest is space for newer members, of which the
  * oldest is dropped first.
  */
 const PEERS_MAX = 64;

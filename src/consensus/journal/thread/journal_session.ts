@@ -53,10 +53,10 @@ export type SessionOptions = {
   /** Last entry that was sent to the main thread, which has applied it or will. */
   readonly appliedIndex: LogIndex;
   /**
-   * True when the disk must have room for another segment. Otherwise this master might lead for a
+   * True when the disk must have space for another segment. Otherwise this master might lead for a
    * moment only.
    */
-  readonly mustHaveRoom: boolean;
+  readonly needsSpace: boolean;
   readonly fileSystem: JournalFileSystem;
   readonly crc32c: Crc32c;
   readonly batches?: BatchCodec | undefined;
@@ -68,8 +68,8 @@ export type SessionOptions = {
 };
 
 /** The disk is still full. */
-export class NoRoomError extends Error {
-  override readonly name = "NoRoomError";
+export class NoSpaceError extends Error {
+  override readonly name = "NoSpaceError";
 }
 
 export function foundersIn(identity: JournalIdentity): Membership {
@@ -99,8 +99,8 @@ export async function openSession(options: SessionOptions): Promise<Session> {
     onFailure: options.onWalFailure,
   });
   try {
-    if (options.mustHaveRoom && !(await wal.hasSpare()))
-      throw new NoRoomError("No room for a segment");
+    if (options.needsSpace && !(await wal.hasSpare()))
+      throw new NoSpaceError("No room for a segment");
     checkState(wal, options);
     wal.setSnapshot(checkpoints.newest()?.snapshot ?? null);
     const raft = new RaftCore(raftConfig(options), wal, world.random);

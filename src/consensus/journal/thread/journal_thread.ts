@@ -37,17 +37,17 @@ import {
 import { Delivery } from "./delivery.ts";
 import {
   foundersIn,
-  NoRoomError,
+  NoSpaceError,
   openSession,
   type Session,
   undecidedStatus,
 } from "./journal_session.ts";
 import { notLeader, RaftLoop } from "./raft_loop.ts";
 
-/** How often a full disk is checked for room. */
+/** How often a full disk is checked for space. */
 const REOPEN_INTERVAL_MS = 1000;
 /**
- * The longest interval between tries when the disk reports room but writes still fail, as with a
+ * The longest interval between tries when the disk reports space but writes still fail, as with a
  * quota.
  */
 const REOPEN_INTERVAL_MS_MAX = 30_000;
@@ -82,7 +82,7 @@ export class JournalCore {
   #running: Running | null = null;
   #reopenTimer: Timer | null = null;
   #reopenAfterMs = REOPEN_INTERVAL_MS;
-  /** True when the log that is being opened has run out of room again. */
+  /** True when the log that is being opened has run out of space again. */
   #hasFailedAgain = false;
   #hasStarted = false;
 
@@ -250,7 +250,7 @@ export class JournalCore {
       crc32c,
       clock,
       onEvent,
-      // Room for the next segment and the one after it.
+      // Space for the next segment and the one after it.
       reserveBytes: 2 * options.segmentBytes,
       onLost: () => this.#running?.loop.onCheckpoint(),
     });
@@ -274,10 +274,10 @@ export class JournalCore {
   }
 
   /**
-   * @param mustHaveRoom true when the disk must have room for another segment. Otherwise this
+   * @param needsSpace true when the disk must have space for another segment. Otherwise this
    * master might lead for a moment only
    */
-  async #open(opened: OpenFolder, settled: Settled, mustHaveRoom: boolean): Promise<Running> {
+  async #open(opened: OpenFolder, settled: Settled, needsSpace: boolean): Promise<Running> {
     const { options, identity, pins } = opened;
     const { checkpoints } = settled;
     const late: { handlers: ReturnType<RaftLoop["handlers"]> | null } = { handlers: null };
@@ -295,7 +295,7 @@ export class JournalCore {
         if (this.#delivery.position.membership !== null || identity.standing !== "joiner")
           await settled.keeper.secure(index);
       },
-      mustHaveRoom,
+      needsSpace,
       ...this.#ports,
       onWalEvent: (event) => {
         // Reported once. Later tries, one each second, find the disk full again.
@@ -345,7 +345,8 @@ export class JournalCore {
   }
 
   #onWalFailure(failure: WalFailure): void {
-    // While the disk is full, `#reopen` handles another lack of room. A broken disk is still fatal.
+    // While the disk is full, `#reopen` handles another lack of space. A broken disk is still
+    // fatal.
     if (this.#state === "readOnly") this.#hasFailedAgain = true;
     const isNews = this.#state === "running" || failure.kind === "fatal";
     if (!isNews || this.#state === "stopped") return;
@@ -404,7 +405,7 @@ export class JournalCore {
       const isOfNoUse = this.#state !== "readOnly" || this.#hasFailedAgain;
       if (isOfNoUse) await drop(running.session);
       if (this.#state !== "readOnly") return;
-      if (isOfNoUse) throw new NoRoomError("No room to write the log");
+      if (isOfNoUse) throw new NoSpaceError("No room to write the log");
       this.#state = "running";
       this.#reopenAfterMs = REOPEN_INTERVAL_MS;
       this.#event({ kind: "writableAgain" });
@@ -412,7 +413,7 @@ export class JournalCore {
     } catch (error) {
       if (this.#state !== "readOnly") return;
       const isFull = isNoSpace(error) || isRockpoolError(error, "RESOURCE_EXHAUSTED");
-      if (isFull || error instanceof NoRoomError) {
+      if (isFull || error instanceof NoSpaceError) {
         this.#reopenAfterMs = Math.min(2 * this.#reopenAfterMs, REOPEN_INTERVAL_MS_MAX);
         this.#reopenLater();
       } else this.#fatal(error);

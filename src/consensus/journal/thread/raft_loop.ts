@@ -603,7 +603,8 @@ export function notLeader(): RockpoolError {
 }
 
 /**
- * True for errors that an operator must resolve: no room, or a checkpoint of an incompatible build.
+ * True for errors that an operator must resolve: no space, or a checkpoint of an incompatible
+ * build.
  */
 function isForPeople(error: unknown): boolean {
   return (

@@ -129,7 +129,7 @@ export class Scratch {
     this.#takenBytes = lengthBytes;
   }
 
-  async #makeRoom(lengthBytes: number): Promise<void> {
+  async #freeSpace(lengthBytes: number): Promise<void> {
     if (this.#file === null && lengthBytes <= MEMORY_BYTES_MAX) {
       if (lengthBytes <= this.#memory.length) return;
       const larger = Buffer.alloc(
@@ -158,7 +158,7 @@ export class Scratch {
 
   async write(offsetBytes: number, bytes: Uint8Array): Promise<void> {
     const endBytes = offsetBytes + bytes.length;
-    await this.#makeRoom(endBytes);
+    await this.#freeSpace(endBytes);
     if (this.#file === null) this.#memory.set(bytes, offsetBytes);
     else await this.#writeFile(this.#file, bytes, offsetBytes);
     this.#lengthBytes = Math.max(this.#lengthBytes, endBytes);
@@ -185,7 +185,7 @@ export class Scratch {
 
   /** Bytes that nobody has written are 0. */
   async truncate(lengthBytes: number): Promise<void> {
-    await this.#makeRoom(lengthBytes);
+    await this.#freeSpace(lengthBytes);
     if (this.#file !== null) await this.#file.truncate(lengthBytes);
     else if (lengthBytes < this.#lengthBytes) this.#memory.fill(0, lengthBytes, this.#lengthBytes);
     this.#lengthBytes = lengthBytes;

@@ -196,9 +196,11 @@ export class Directories {
     const { status } = child;
     const { name } = status;
     const known = view.nodes.find(status);
-    const hasRoom = known !== undefined || view.nodes.count < LISTED_NODES_MAX;
+    const hasCapacity = known !== undefined || view.nodes.count < LISTED_NODES_MAX;
     const node =
-      isPlus && hasRoom && this.#isRecent(parent, child) ? view.nodeAt(parent, name, child) : null;
+      isPlus && hasCapacity && this.#isRecent(parent, child)
+        ? view.nodeAt(parent, name, child)
+        : null;
     const inode = (node ?? known)?.inode ?? inodeOf(status.nodeId);
     const named = { name, inode, type: FILE_TYPE[status.type], next: FIRST_CHILD + index + 1 };
     const isAdded = answer.add(named, node && (await view.entryOf(node, child)));

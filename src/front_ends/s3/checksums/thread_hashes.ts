@@ -98,8 +98,8 @@ class HashesThere implements BodyHashes {
     this.#batchBytes += piece.length;
     if (this.#batchBytes < BATCH_BYTES) return undefined;
     this.#sendBatch();
-    const hasRoom = () => this.#aheadBytes <= AHEAD_BYTES_MAX;
-    return hasRoom() ? undefined : this.#changed.until(hasRoom);
+    const hasCapacity = () => this.#aheadBytes <= AHEAD_BYTES_MAX;
+    return hasCapacity() ? undefined : this.#changed.until(hasCapacity);
   }
 
   #sendBatch(): void {

@@ -61,9 +61,9 @@ export class EntryWriter {
   /** Passes the added entries on. @throws errors of the sink */
   async flush(): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
-    const isRoomLeft = this.#gzip.write(this.#piece.take());
+    const isWritable = this.#gzip.write(this.#piece.take());
     // When the sink fails, nothing drains any more.
-    if (!isRoomLeft) await Promise.race([once(this.#gzip, "drain"), this.#written]);
+    if (!isWritable) await Promise.race([once(this.#gzip, "drain"), this.#written]);
   }
 
   async end(): Promise<void> {

@@ -36,8 +36,8 @@ export type Conflict = {
 export function conflictPathOf(path: Path, fileId: InodeId): Path {
   const ending = `.conflict-${fileId}`;
   const name = `.${nameOf(path)}`;
-  const room = new Uint8Array(NAME_BYTES_MAX - ending.length);
-  const { read } = new TextEncoder().encodeInto(name, room);
+  const buffer = new Uint8Array(NAME_BYTES_MAX - ending.length);
+  const { read } = new TextEncoder().encodeInto(name, buffer);
   return childOf(parentOf(path), name.slice(0, read) + ending);
 }
 

@@ -94,7 +94,7 @@ test("a large file is refused at a block, not after its last one", async () => {
   await set("/q", { bytes: 250 });
   await set("root", { bytes: 1000 });
   const created = await fileSystem.createFile(root, at("/q/f"), CREATE_FILE);
-  assert.equal(created.roomBytes, 250, "clients stop there");
+  assert.equal(created.quotaLeftBytes, 250, "clients stop there");
   for (let block = 0; block < 3; block++) await fileSystem.newBlockId(root, at("/q/f"));
   await exceeds(fileSystem.newBlockId(root, at("/q/f")), /has 200B; more than 100B do not fit/);
 });

@@ -244,10 +244,10 @@ export function claimsOf(
 }
 
 /** The length up to which quotas have room for a new file; undefined when none limits bytes. */
-export function roomFor(view: NamespaceView, file: Inode, path: Path): number | undefined {
-  const rooms = onGrowth(view, file, path, NOTHING).found.flatMap(
+export function quotaLeftFor(view: NamespaceView, file: Inode, path: Path): number | undefined {
+  const limits = onGrowth(view, file, path, NOTHING).found.flatMap(
     ({ quota: { bytesMax }, used, bytes }) =>
       bytesMax === null ? [] : [Math.max(0, bytesMax - Number(used.bytes) - bytes)],
   );
-  return rooms.length === 0 ? undefined : Math.min(...rooms);
+  return limits.length === 0 ? undefined : Math.min(...limits);
 }

@@ -8,7 +8,7 @@ import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
 import { clusterMs } from "../../../base/world/cluster_time.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
-import { hasRoomFor } from "../../commands/tree_moves.ts";
+import { isWithinLimits } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { isUfsWithin, trimUfsUri } from "../../model/mount_table.ts";
@@ -49,7 +49,7 @@ export class StoreDirectory {
   /** Null for a child that the namespace cannot show. */
   factOf(status: UfsStatus): UfsFact | null {
     const { blockSizeBytes, world } = this.#parts;
-    if (!hasRoomFor(this.path, status.name)) return null;
+    if (!isWithinLimits(this.path, status.name)) return null;
     return factOf(status, this.#mount, { blockSizeBytes, nowMs: clusterMs(world.clock) });
   }
 

@@ -53,7 +53,7 @@ import { isHardLinked } from "../../model/posix/hard_links.ts";
 import { SINCE } from "../../model/rules.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
-import { roomFor } from "../quotas/quota_claims.ts";
+import { quotaLeftFor } from "../quotas/quota_claims.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
 import type { LazyLeases } from "./lazy_leases.ts";
@@ -212,7 +212,7 @@ export class FileWrites {
       isNamed: open === null ? undefined : open.lease.placement === "named",
       isPathFree: there === null || undefined,
       firstBlockId: hasBlock && firstBlock === "given" ? firstBlockOf(id) : undefined,
-      roomBytes: state.hasQuotas() ? roomFor(view, file, now) : undefined,
+      quotaLeftBytes: state.hasQuotas() ? quotaLeftFor(view, file, now) : undefined,
     });
   }
 

@@ -4,12 +4,12 @@ import { writeWhole } from "./file_output.ts";
 
 test("writeWhole() goes on after a part, and fails when the disk takes no more", () => {
   const taken: number[] = [];
-  let roomBytes = 5;
+  let freeBytes = 5;
   const write = (_: number, bytes: Uint8Array, offset: number) => {
-    const some = bytes.subarray(offset, offset + Math.min(2, roomBytes));
+    const some = bytes.subarray(offset, offset + Math.min(2, freeBytes));
     if (some.length === 0)
       throw Object.assign(new Error("ENOSPC: no space left on device"), { code: "ENOSPC" });
-    roomBytes -= some.length;
+    freeBytes -= some.length;
     taken.push(...some);
     return some.length;
   };

@@ -127,7 +127,7 @@ function folderCheck(name: string, path: string, key: string): Check {
   };
 }
 
-function roomCheck(name: string, path: string, neededBytes: number, what: string): Check {
+function spaceCheck(name: string, path: string, neededBytes: number, what: string): Check {
   return {
     name,
     async run() {
@@ -212,7 +212,7 @@ function masterChecks(configuration: Configuration): Check[] {
     ...(journal.startsWith("/")
       ? [
           folderCheck("master.journal.folder", journal, journalFolder.key),
-          roomCheck("master.journal.space", journal, GIB, "the journal with its checkpoints"),
+          spaceCheck("master.journal.space", journal, GIB, "the journal with its checkpoints"),
         ]
       : []),
     ...localFolders(configuration.get(rootUfs)).map((root) =>
@@ -265,7 +265,7 @@ function workerChecks(configuration: Configuration): Check[] {
         const name = `worker.storage.${folder}`;
         return [
           folderCheck(name, data, path.key),
-          roomCheck(
+          spaceCheck(
             `${name}.space`,
             data,
             quotas[at] ?? quotas[0] ?? 0,

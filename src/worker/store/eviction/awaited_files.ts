@@ -43,7 +43,7 @@ export class AwaitedFiles {
     this.#tiers = tiers;
   }
 
-  /** @returns the room that the file takes for good; null while it may still be completed */
+  /** @returns the space that the file takes for good; null while it may still be completed */
   takenBytes(fileId: InodeId, nowMs: number): number | null {
     const before = this.#files.get(fileId);
     const isNew =

@@ -38,15 +38,15 @@ export interface FileStatePort {
 }
 
 /**
- * The answer "needed" is remembered for this long. Clients that found no room try again after about
- * this time.
+ * The answer "needed" is remembered for this long. Clients that found no space try again after
+ * about this time.
  */
 export const NEEDED_TTL_MS = 3_000;
 /** The answers "writing" and "persisting" are remembered for this long. */
 export const PERSISTING_TTL_MS = 500;
 /**
  * Longest wait for the leader's answer, which normally takes milliseconds. A writer that finds no
- * room waits that much longer for its error.
+ * space waits that much longer for its error.
  */
 const ANSWER_MAX_MS = 2_000;
 /** After a question without an answer, the masters are not asked for this long. */

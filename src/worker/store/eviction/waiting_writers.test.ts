@@ -6,7 +6,7 @@ import { FakeTime } from "../../../base/world/time_fixture.ts";
 import { Reservations } from "../reservations.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import type { FileState } from "./file_states.ts";
-import { RoomMaker, STORE_OUTAGE_MS } from "./make_room.ts";
+import { SpaceAllocator, STORE_OUTAGE_MS } from "./space_allocator.ts";
 
 const BLOCK_BYTES = 10;
 /** As in the clients: see `worker_write.ts`. */
@@ -15,18 +15,18 @@ const HOUR_MS = 3_600_000;
 
 const fileOf = (file: number) => fileIdOfBlock(blockIdOf(BigInt(file), 0));
 
-/** Workers with room for so many blocks, clients that write to them, and the states of files. */
+/** Workers with space for so many blocks, clients that write to them, and the states of files. */
 class Cluster {
   readonly time = new FakeTime();
   readonly states = new Map<bigint, FileState>();
   readonly workers: readonly {
     readonly tiers: StorageTiers;
-    readonly room: RoomMaker;
+    readonly space: SpaceAllocator;
     readonly reservations: Reservations;
   }[];
   /** Whether clients pin the blocks that they write. */
   isPinned = false;
-  /** Whether they ask for the room when they begin a block, as on the worker's host. */
+  /** Whether they ask for the space when they begin a block, as on the worker's host. */
   isLocal = false;
   readonly #unfinished = new Set<BlockId>();
 
@@ -34,7 +34,7 @@ class Cluster {
     this.workers = blockCounts.map((count) => {
       const quotaBytes = count * BLOCK_BYTES;
       const tiers = new StorageTiers([{ level: 0, mediumType: "MEM", quotaBytes }]);
-      const room = new RoomMaker({
+      const space = new SpaceAllocator({
         ...{ tiers, name: "MEM", clock: this.time.clock, timers: this.time },
         moveAway: async () => false,
         unfinished: () => this.#unfinished,
@@ -43,7 +43,7 @@ class Cluster {
         },
       });
       const reservations = new Reservations({
-        ...{ tiers, room, clock: this.time.clock },
+        ...{ tiers, space, clock: this.time.clock },
         ...{
           has: (id) => tiers.get(id) !== undefined,
           whenGone: () => undefined,
@@ -53,14 +53,14 @@ class Cluster {
         },
         ...{ evict: async () => {}, trim: async () => {} },
       });
-      return { tiers, room, reservations };
+      return { tiers, space, reservations };
     });
   }
 
-  /** Puts a block on a worker that has room, or gets it. */
+  /** Puts a block on a worker that has space, or gets it. */
   async put(
     blockId: BlockId,
-    { room, reservations } = this.#worker(0),
+    { space, reservations } = this.#worker(0),
     lengthBytes = BLOCK_BYTES,
   ): Promise<void> {
     const waitSignal = new AbortController().signal;
@@ -74,7 +74,7 @@ class Cluster {
       throw error;
     }
     reservations.commit(block, lengthBytes);
-    room.noteChange();
+    space.noteChange();
   }
 
   #worker(at: number) {
@@ -107,12 +107,12 @@ class Cluster {
   }
 
   #remove(file: number): void {
-    for (const { tiers, room } of this.workers)
+    for (const { tiers, space } of this.workers)
       for (const entry of [...tiers.entries()]) {
         if (fileIdOfBlock(entry.id) !== fileOf(file)) continue;
         tiers.remove(entry);
         tiers.quotas.release(entry.directory, entry.lengthBytes);
-        room.noteChange();
+        space.noteChange();
       }
   }
 
@@ -132,7 +132,10 @@ class Cluster {
 
 function assertGaveWay(error: unknown): void {
   assert.ok(isRockpoolError(error, "RESOURCE_EXHAUSTED"), String(error));
-  assert.match(error.message, /other files that are being written need room, too\. Write the file/);
+  assert.match(
+    error.message,
+    /other files that are being written need space, too\. Write the file/,
+  );
   assert.match(error.message, /remove files whose client was killed/);
 }
 
@@ -184,7 +187,7 @@ async function amongSmallFiles(
       cluster.states.set(fileOf(file), "persisting");
       await new Promise<void>((resolve) => cluster.time.after(1000, resolve));
       cluster.states.set(fileOf(file), "safe");
-      for (const { room } of cluster.workers) room.noteProgress();
+      for (const { space } of cluster.workers) space.noteProgress();
     }
   })();
   const outcomes = await cluster.outcomes(...writers);
@@ -250,7 +253,7 @@ test("a writer waits as long as bytes arrive in the under store, and gives up wh
     const persisting = (async () => {
       for (let round = 0; !isDown && round < 200; round++) {
         await new Promise<void>((resolve) => cluster.time.after(10_000, resolve));
-        for (const { room } of cluster.workers) room.noteProgress();
+        for (const { space } of cluster.workers) space.noteProgress();
       }
       if (!isDown) cluster.states.set(fileOf(1), "safe");
     })();
@@ -292,7 +295,7 @@ for (const isLocal of [false, true]) {
 async function amongWriters(cluster: Cluster, ...writers: Promise<unknown>[]): Promise<unknown> {
   let isOver = false;
   const writeThrough = () => {
-    for (const { room } of cluster.workers) room.noteWriteThrough();
+    for (const { space } of cluster.workers) space.noteWriteThrough();
     if (!isOver) cluster.time.after(1000, writeThrough);
   };
   writeThrough();

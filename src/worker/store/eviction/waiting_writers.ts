@@ -1,9 +1,9 @@
 /**
- * Writers that wait for room, and which of them gives way.
+ * Writers that wait for space, and which of them gives way.
  *
- * Blocks of a file that is being written cannot be evicted. So writers may wait for room that only
+ * Blocks of a file that is being written cannot be evicted. So writers may wait for space that only
  * their own files hold: none would ever go on. Then one of them is refused. Once its client gives
- * the file up, its blocks make room for the others.
+ * the file up, its blocks free space for the others.
  * @module
  */
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
@@ -12,9 +12,9 @@ import { CHUNK_BYTES } from "../../../base/common/limits.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 
 /**
- * Whether it makes sense to wait for room. "yield": no, because other files that are being written
- * need the room that this one holds. "store": no longer, because the under store has not taken the
- * files that hold the room.
+ * Whether it makes sense to wait for space. "yield": no, because other files that are being written
+ * need the space that this one holds. "store": no longer, because the under store has not taken the
+ * files that hold the space.
  */
 export type Outlook = "wait" | "yield" | "store" | "none";
 
@@ -37,17 +37,17 @@ type Waiting = {
   untilMs: number;
   /** Length of its complete blocks here. */
   blockBytes: number;
-  /** Room of its blocks that are not complete. */
+  /** Space of its blocks that are not complete. */
   openBytes: number;
 };
 
 /**
  * A refused client usually comes back within this time, after it has waited at another worker. It
  * is less than the minute for which clients search, so that one that was refused because of such a
- * file can still get room.
+ * file can still get space.
  */
 const RETURN_MS = 40_000;
-/** Others who get room after a block has waited for this long will probably always overtake it. */
+/** Others who get space after a block has waited for this long will probably always overtake it. */
 const OVERTAKEN_MS = 60_000;
 /** An overtaken client comes back within this time, after it has waited at all other workers. */
 const ROUND_MS = 5 * 60_000;
@@ -70,7 +70,7 @@ export class WaitingWriters {
   }
 
   /**
-   * @param openBytes room of the writer's block so far. What every small file gets does not count.
+   * @param openBytes space of the writer's block so far. What every small file gets does not count.
    * @returns a function to call once when the writer no longer waits, with the time if it was
    * refused
    */
@@ -105,13 +105,13 @@ export class WaitingWriters {
     return bytes;
   }
 
-  /** Called when a writer got room at once: its file does not wait any more. */
+  /** Called when a writer got space at once: its file does not wait any more. */
   forget(blockId: BlockId): void {
     const file = this.#files.size === 0 ? undefined : this.#files.get(fileIdOfBlock(blockId));
     if (file !== undefined) file.untilMs = 0;
   }
 
-  /** Waiting files that hold room, and how much. */
+  /** Waiting files that hold space, and how much. */
   holders(nowMs: number): ReadonlyMap<InodeId, number> {
     const holders = new Map<InodeId, number>();
     this.files(nowMs);
@@ -120,22 +120,22 @@ export class WaitingWriters {
     return holders;
   }
 
-  /** Room that the worker has beside the holders and the files that nobody persists. */
+  /** Space that the worker has beside the holders and the files that nobody persists. */
   #otherBytes(holders: ReadonlyMap<InodeId, number>): number {
     const { quotas, neededBytes } = this.#tiers;
     return quotas.usageOf().capacityBytes - neededBytes - sumOf(holders);
   }
 
-  /** Whether there could be so much room although all who wait go on waiting. */
+  /** Whether there could be so much space although all who wait go on waiting. */
   couldFit(bytes: number, nowMs: number): boolean {
     return this.#otherBytes(this.holders(nowMs)) >= bytes;
   }
 
   /**
    * Whether a file gives way to an older one because small files keep taking parts of the last
-   * room, so that neither ever gets it whole.
-   * @param bytes room that would be enough for both
-   * @param takenAtMs when somebody last got room who holds none
+   * space, so that neither ever gets it whole.
+   * @param bytes space that would be enough for both
+   * @param takenAtMs when somebody last got space who holds none
    */
   isOvertaken(blockId: BlockId, bytes: number, takenAtMs: number, nowMs: number): boolean {
     const own = this.#waits.get(blockId);
@@ -154,7 +154,7 @@ export class WaitingWriters {
     return hasOlder && freeBytes < bytes;
   }
 
-  /** Whether a writer should go on waiting for room that only the others could make. */
+  /** Whether a writer should go on waiting for space that only the others could make. */
   outlook(fileId: InodeId, bytes: number, nowMs: number): Outlook {
     const holders = this.holders(nowMs);
     const chosen = chooseFrom(holders);

@@ -1,5 +1,5 @@
 /**
- * Keeps a few bytes in the names of empty files, for which a full RAM disk still has room.
+ * Keeps a few bytes in the names of empty files, for which a full RAM disk still has space.
  *
  *     <key>.<length>.<offset>.<text>     a piece of the bytes in base64url; the numbers count its letters
  * @module

@@ -1,5 +1,5 @@
 /**
- * Blocks for which the cache had no room, and which lie in hidden files of the under store until
+ * Blocks for which the cache had no space, and which lie in hidden files of the under store until
  * their own file is persisted or removed.
  *
  * They belong to this worker, which has their checksums (overflow_notes.ts), serves them, and
@@ -31,7 +31,7 @@ export const OVERFLOW_PLACE: StoragePlace = { tierAlias: "UFS", mediumType: "UFS
 const SWEEP_EVERY_MS = 1000;
 /** A sweep asks the leader about each file, so many files make the pause after it longer. */
 const SWEEP_MS_PER_FILE = 10;
-/** A full disk has room for a note once other writers have moved their blocks off it. */
+/** A full disk has space for a note once other writers have moved their blocks off it. */
 const NOTE_TRIES = 80;
 const NOTE_PAUSE_MS = 250;
 const NO_SIDE_FILE = new Uint8Array(0);

@@ -1,11 +1,11 @@
 /**
- * Room on a disk that client processes have reserved for files which they write by themselves. The
+ * Space on a disk that client processes have reserved for files which they write by themselves. The
  * disk counts it as free until they have written it.
  * @module
  */
 import type { Disk } from "./disk.ts";
 
-export class PromisedRoom {
+export class ReservedSpace {
   readonly #disk: Disk;
   /** The reserved length of each file, by path. */
   readonly #files = new Map<string, () => number>();
@@ -23,8 +23,8 @@ export class PromisedRoom {
   }
 
   /**
-   * Free room below `root` that is promised to no other file than `path`. Exact only when it is
-   * less than `wantedBytes`: on a disk with enough room, no file is looked at.
+   * Free space below `root` that is promised to no other file than `path`. Exact only when it is
+   * less than `wantedBytes`: on a disk with enough space, no file is looked at.
    */
   async leftFor(path: string, wantedBytes: number, root: string): Promise<number> {
     const others = [...this.#files].filter(([other]) => other !== path);

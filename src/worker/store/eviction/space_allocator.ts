@@ -1,12 +1,12 @@
 /**
- * Searches for room when the tiers are full: asks the master which blocks may be evicted, until
- * there is room or no block is left to ask about. Then blocks that may not be evicted move to
- * directories with room.
+ * Searches for space when the tiers are full: asks the master which blocks may be evicted, until
+ * there is space or no block is left to ask about. Then blocks that may not be evicted move to
+ * directories with space.
  *
- * A writer may wait for room while files of the worker are being persisted, as all files are that
+ * A writer may wait for space while files of the worker are being persisted, as all files are that
  * clients write with Alluxio's default. One wait is not longer than clients wait for a worker; they
  * come again, with pinned blocks also while the under store is away for some minutes. Writers that
- * only wait for each other's room are refused one by one, until the others can go on
+ * only wait for each other's space are refused one by one, until the others can go on
  * (waiting_writers.ts).
  * @module
  */
@@ -24,7 +24,7 @@ import { NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
 import { type Outlook, WaitingWriters } from "./waiting_writers.ts";
 
 /**
- * Longest wait for room of Rockpool's clients. They give up a silent stream after 30 s, and try
+ * Longest wait for space of Rockpool's clients. They give up a silent stream after 30 s, and try
  * another worker.
  */
 export const WAIT_MAX_MS = 25_000;
@@ -38,12 +38,12 @@ export const ALLUXIO_WAIT_MAX_MS = 150_000;
 export const STANDSTILL_MS = 60_000;
 /**
  * The same for the oldest of several unfinished files, whose writers may wait for each other on
- * different workers. The clients of the others need a minute to give up, and then their room is
+ * different workers. The clients of the others need a minute to give up, and then their space is
  * free.
  */
 export const STANDSTILL_OF_OLDEST_MS = 3 * STANDSTILL_MS;
 /**
- * The same for pinned blocks while files that wait to be persisted hold enough room: the under
+ * The same for pinned blocks while files that wait to be persisted hold enough space: the under
  * store is away, and everybody can go on once it is back. Clients pin blocks of ASYNC_THROUGH. With
  * CACHE_THROUGH they go on without the cache, and should learn soon that it is full.
  */
@@ -54,18 +54,18 @@ export const STORE_OUTAGE_MS = 15 * 60_000;
 const SETTLE_MS = 3_000;
 const LOOK_INTERVAL_MS = 250;
 
-export type RoomWish = {
+export type SpaceRequest = {
   readonly blockId: BlockId;
   readonly bytes: number;
-  /** Where the room is needed; null: in any directory. */
+  /** Where the space is needed; null: in any directory. */
   readonly directory: number | null;
   /** The disks, for a new block that may not go to memory. */
   readonly among?: readonly number[] | undefined;
-  /** Ends the wait for room. Undefined: the writer does not wait. */
+  /** Ends the wait for space. Undefined: the writer does not wait. */
   readonly waitSignal: AbortSignal | undefined;
   /** Longest wait; WAIT_MAX_MS when left out. */
   readonly waitMaxMs?: number | undefined;
-  /** Room that the block has already; 0 when left out. */
+  /** Space that the block has already; 0 when left out. */
   readonly openBytes?: number | undefined;
   /** Whether the block is written with pin-on-create; false when left out. */
   readonly isPinned?: boolean;
@@ -73,7 +73,7 @@ export type RoomWish = {
   readonly isExtra?: boolean;
 };
 
-export type RoomMakerDeps = {
+export type SpaceAllocatorDeps = {
   readonly tiers: StorageTiers;
   /** Names of the tiers, for errors. */
   readonly name: string;
@@ -82,21 +82,21 @@ export type RoomMakerDeps = {
   readonly timers: Timers;
   /**
    * Moves blocks that may not be evicted to other directories. Resolves to whether there is more
-   * room in one of the candidates now.
+   * space in one of the candidates now.
    */
   readonly moveAway: (bytes: number, candidates: readonly number[]) => Promise<boolean>;
   /**
    * The last resort: removes the version that a block's file overwrites in place. Resolves to
-   * whether that has made the room.
+   * whether that has made the space.
    */
-  readonly dropOverwritten?: (wish: RoomWish) => Promise<boolean>;
+  readonly dropOverwritten?: (request: SpaceRequest) => Promise<boolean>;
   /** Blocks that are being written. */
   readonly unfinished: () => Iterable<BlockId>;
 };
 
-/** Finds room for writers. May be used by many at a time. */
-export class RoomMaker {
-  readonly #deps: RoomMakerDeps;
+/** Finds space for writers. May be used by many at a time. */
+export class SpaceAllocator {
+  readonly #deps: SpaceAllocatorDeps;
   readonly #tiers: StorageTiers;
   readonly #files: FileStatePort;
   readonly #clock: Clock;
@@ -105,7 +105,7 @@ export class RoomMaker {
   readonly #awaited: AwaitedFiles;
   /** When bytes last arrived in the under store, or a block turned out to be there. */
   #progressAtMs = -Infinity;
-  /** When a writer last got room whose file had not waited with room of its own. */
+  /** When a writer last got space whose file had not waited with space of its own. */
   #takenAtMs = -Infinity;
   /**
    * Since when writers have waited and nothing has changed; null: not at all. Kept when a writer
@@ -118,7 +118,7 @@ export class RoomMaker {
    */
   #storeStill: { readonly sinceMs: number; seenMs: number } | null = null;
 
-  constructor(deps: RoomMakerDeps) {
+  constructor(deps: SpaceAllocatorDeps) {
     this.#deps = deps;
     this.#tiers = deps.tiers;
     this.#files = deps.files;
@@ -148,23 +148,23 @@ export class RoomMaker {
     this.#stillSinceMs = null;
   }
 
-  /** Notes that a writer got room before those that hold some and wait for more. */
+  /** Notes that a writer got space before those that hold some and wait for more. */
   noteTaken(): void {
     this.#takenAtMs = this.#clock.monotonicMs();
   }
 
-  newSearch(): RoomSearch {
-    return new RoomSearch(this.#tiers, this.#files, this.#clock, () => this.noteProgress());
+  newSearch(): SpaceSearch {
+    return new SpaceSearch(this.#tiers, this.#files, this.#clock, () => this.noteProgress());
   }
 
   /**
-   * @param charge tries to charge the room in the books
-   * @param take called as soon as the room is charged
+   * @param charge tries to charge the space in the books
+   * @param take called as soon as the space is charged
    * @returns the directory
    * @throws RockpoolError RESOURCE_EXHAUSTED; CANCELLED when the signal fires
    */
   async make(
-    wish: RoomWish,
+    request: SpaceRequest,
     charge: (nowMs: number, askBeforeMs: number) => Placement | Questions | null,
     take: (placement: Placement) => Promise<void>,
   ): Promise<number> {
@@ -178,29 +178,29 @@ export class RoomMaker {
         const outcome = charge(nowMs, search.askBeforeMs);
         if (outcome?.kind === "asking") await search.ask(outcome.blocks);
         else if (outcome !== null) {
-          if (endWait === null) this.#writers.forget(wish.blockId);
-          if (!this.#writers.holders(nowMs).has(fileIdOfBlock(wish.blockId))) this.noteTaken();
+          if (endWait === null) this.#writers.forget(request.blockId);
+          if (!this.#writers.holders(nowMs).has(fileIdOfBlock(request.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
-        } else if (wish.isExtra === true) {
+        } else if (request.isExtra === true) {
           throw NO_SPARE_SPACE;
-        } else if (!(await this.#deps.moveAway(wish.bytes, this.#candidates(wish)))) {
+        } else if (!(await this.#deps.moveAway(request.bytes, this.#candidates(request)))) {
           const isWaiting = endWait !== null;
-          if (wish.waitSignal !== undefined)
-            endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);
-          const outlook = await this.#outlook(wish, beganMs, isWaiting);
+          if (request.waitSignal !== undefined)
+            endWait ??= this.#writers.add(request.blockId, request.openBytes ?? 0, nowMs);
+          const outlook = await this.#outlook(request, beganMs, isWaiting);
           if (outlook !== "wait") {
-            const isLastResort = outlook === "none" && wish.waitSignal?.aborted === false;
+            const isLastResort = outlook === "none" && request.waitSignal?.aborted === false;
             if (
               isLastResort &&
-              this.#canEverHold(wish) &&
-              (await this.#deps.dropOverwritten?.(wish))
+              this.#canEverHold(request) &&
+              (await this.#deps.dropOverwritten?.(request))
             )
               continue;
             refusedMs = nowMs;
-            throw noRoom(wish, this.#deps, { nowMs, outlook, isAnswered: search.isAnswered });
+            throw noSpace(request, this.#deps, { nowMs, outlook, isAnswered: search.isAnswered });
           }
-          await this.#pause(wish);
+          await this.#pause(request);
           search = this.newSearch();
         }
       }
@@ -210,12 +210,12 @@ export class RoomMaker {
   }
 
   /**
-   * Evicts blocks of a directory although its quota has room, because the disk is full.
+   * Evicts blocks of a directory although its quota has space, because the disk is full.
    * @param take called at once with the evicted blocks
    * @returns false when no block may be evicted
    */
   async clear(
-    wish: RoomWish,
+    request: SpaceRequest,
     directory: number,
     take: (placement: Placement) => Promise<void>,
   ): Promise<boolean> {
@@ -223,11 +223,11 @@ export class RoomMaker {
     let chargedBytes = 0;
     try {
       await this.make(
-        wish,
+        request,
         (nowMs, askBeforeMs) => {
-          // Also charges the room that is free by the books: on the full disk it is taken.
-          chargedBytes = Math.max(0, quotas.freeBytes(directory)) + wish.bytes;
-          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs, wish.isExtra);
+          // Also charges the space that is free by the books: on the full disk it is taken.
+          chargedBytes = Math.max(0, quotas.freeBytes(directory)) + request.bytes;
+          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs, request.isExtra);
         },
         take,
       );
@@ -240,19 +240,19 @@ export class RoomMaker {
   }
 
   async #outlook(
-    wish: RoomWish,
+    request: SpaceRequest,
     beganMs: number,
     isWaiting: boolean,
   ): Promise<Outlook | "abandoned"> {
-    const { waitSignal, waitMaxMs = WAIT_MAX_MS } = wish;
+    const { waitSignal, waitMaxMs = WAIT_MAX_MS } = request;
     const nowMs = this.#clock.monotonicMs();
-    if (waitSignal === undefined || !this.#canEverHold(wish)) return "none";
-    const ownFile = fileIdOfBlock(wish.blockId);
+    if (waitSignal === undefined || !this.#canEverHold(request)) return "none";
+    const ownFile = fileIdOfBlock(request.blockId);
     const others = await this.#askOthers(isWaiting);
     const { mayComeFree, writing, takenBytes } = others;
     const isForStore =
       others.isPersisting &&
-      this.#writers.couldFit(wish.bytes + Math.max(takenBytes, others.writingBytes), nowMs);
+      this.#writers.couldFit(request.bytes + Math.max(takenBytes, others.writingBytes), nowMs);
     if (nowMs - beganMs >= waitMaxMs) return isForStore ? "store" : "none";
     this.#stillSinceMs ??= nowMs;
     const storeSinceMs = this.#storeStillSince(others.isPersisting, nowMs);
@@ -261,7 +261,7 @@ export class RoomMaker {
       : this.#stillSinceMs;
     // Clients with short waits come again, so all their waits count as one.
     const sinceMs = waitMaxMs < STANDSTILL_MS ? stillSinceMs : Math.max(stillSinceMs, beganMs);
-    if (isForStore && wish.isPinned === true) {
+    if (isForStore && request.isPinned === true) {
       if (nowMs - sinceMs >= STORE_OUTAGE_MS) return "store";
     } else if (nowMs - sinceMs >= STANDSTILL_MS) {
       const rivals = [...writing, ...this.#writers.holders(nowMs).keys()].filter(
@@ -273,8 +273,8 @@ export class RoomMaker {
         return rivals.length > 0 ? "yield" : "none";
       }
     }
-    const wantedBytes = wish.bytes + takenBytes;
-    if (this.#writers.isOvertaken(wish.blockId, 2 * wish.bytes, this.#takenAtMs, nowMs))
+    const wantedBytes = request.bytes + takenBytes;
+    if (this.#writers.isOvertaken(request.blockId, 2 * request.bytes, this.#takenAtMs, nowMs))
       return "yield";
     if (mayComeFree && this.#writers.couldFit(wantedBytes, nowMs)) return "wait";
     const outlook = this.#writers.outlook(ownFile, wantedBytes, nowMs);
@@ -293,9 +293,9 @@ export class RoomMaker {
   }
 
   /**
-   * Asks about files whose writers do not wait for room.
+   * Asks about files whose writers do not wait for space.
    * @returns whether some may soon be evicted, and whether some wait to be persisted; those that
-   * are being written, with the length of the blocks that were looked at; and the room of those
+   * are being written, with the length of the blocks that were looked at; and the space of those
    * that will probably never be complete
    */
   async #askOthers(isWaiting: boolean) {
@@ -333,24 +333,24 @@ export class RoomMaker {
     return { mayComeFree, isPersisting, writing, writingBytes, takenBytes };
   }
 
-  /** The directories whose room would serve the writer. */
-  #candidates({ directory, among }: RoomWish): readonly number[] {
+  /** The directories whose space would serve the writer. */
+  #candidates({ directory, among }: SpaceRequest): readonly number[] {
     return directory === null ? (among ?? this.#tiers.quotas.all) : [directory];
   }
 
-  #canEverHold(wish: RoomWish): boolean {
+  #canEverHold(request: SpaceRequest): boolean {
     const { quotas } = this.#tiers;
-    return this.#candidates(wish).some((index) => quotas.canEverTake(index, wish.bytes));
+    return this.#candidates(request).some((index) => quotas.canEverTake(index, request.bytes));
   }
 
-  async #pause({ blockId, waitSignal }: RoomWish): Promise<void> {
+  async #pause({ blockId, waitSignal }: SpaceRequest): Promise<void> {
     await sleep(LOOK_INTERVAL_MS, { timers: this.#timers, signal: waitSignal }).catch(() => {
       throw new RockpoolError("CANCELLED", `Writing block ${blockId} was given up`);
     });
   }
 }
 
-export class RoomSearch {
+export class SpaceSearch {
   readonly #tiers: StorageTiers;
   readonly #files: FileStatePort;
   readonly #clock: Clock;
@@ -410,10 +410,10 @@ function tell(tiers: StorageTiers, block: BlockEntry, state: FileState, nowMs: n
   return state === "safe";
 }
 
-/** The error for a writer that finds no room. It says what takes the room. */
-function noRoom(
-  wish: Pick<RoomWish, "blockId" | "bytes" | "among">,
-  { tiers, name }: RoomMakerDeps,
+/** The error for a writer that finds no space. It says what takes the space. */
+function noSpace(
+  request: Pick<SpaceRequest, "blockId" | "bytes" | "among">,
+  { tiers, name }: SpaceAllocatorDeps,
   search: {
     readonly nowMs: number;
     readonly outlook: Exclude<Outlook, "wait"> | "abandoned";
@@ -431,7 +431,7 @@ function noRoom(
         ]),
     ...(usage.pinnedBytes === 0 ? [] : [`${usage.pinnedBytes} bytes by pinned files`]),
     ...(usage.usedBytes === 0 ? [] : [`${usage.usedBytes} bytes are being read`]),
-    ...(wish.among === undefined ? [] : ["only disks take new blocks, since they are synced"]),
+    ...(request.among === undefined ? [] : ["only disks take new blocks, since they are synced"]),
     ...(search.outlook === "yield"
       ? ["and other files that are being written need room, too"]
       : []),
@@ -443,7 +443,7 @@ function noRoom(
     ...(search.outlook === "store" ? ["and some of these files wait for the under store"] : []),
   ];
   const quota =
-    wish.among === undefined
+    request.among === undefined
       ? "raise alluxio.worker.ramdisk.size (the quota of the tier)"
       : "raise the quota of a disk (alluxio.worker.tieredstore.levelN.dirs.quota)";
   const removal =
@@ -457,7 +457,7 @@ function noRoom(
   // The remedy is part of the message, because clients show their users only that.
   return new RockpoolError(
     "RESOURCE_EXHAUSTED",
-    `Cannot reserve ${wish.bytes} bytes for block ${wish.blockId} in tier ${name} ` +
+    `Cannot reserve ${request.bytes} bytes for block ${request.blockId} in tier ${name} ` +
       `(${usedBytes} of ${capacityBytes} bytes used in ${tiers.quotas.all.length} directories): ` +
       `${causes.join(", ")}. ${remedy}`,
     remedy,

@@ -4,7 +4,7 @@ import { blockIdOf } from "../../../base/common/ids.ts";
 import { nodeWorld } from "../../../base/world/node_world.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import type { FileState } from "./file_states.ts";
-import { RoomMaker } from "./make_room.ts";
+import { SpaceAllocator } from "./space_allocator.ts";
 
 const BLOCKS = 10_000;
 
@@ -15,7 +15,7 @@ for (const state of ["needed", "safe"] satisfies FileState[])
       tiers.adopt({ id: blockIdOf(BigInt(n), 0), directory: 0, lengthBytes: 1 });
     tiers.setPinned(new Set(), 0, 0);
     let rounds = 0;
-    const room = new RoomMaker({
+    const space = new SpaceAllocator({
       ...{ tiers, name: "MEM", moveAway: async () => false, unfinished: () => [] },
       files: {
         ask: async (blocks) => {
@@ -26,10 +26,10 @@ for (const state of ["needed", "safe"] satisfies FileState[])
       ...nodeWorld(),
     });
     const blockId = blockIdOf(1n << 30n, 0);
-    const wish = { blockId, bytes: BLOCKS / 3, waitSignal: undefined, directory: null };
-    const made = room.make(
-      wish,
-      (nowMs, askBeforeMs) => tiers.reserve(wish.bytes, nowMs, askBeforeMs),
+    const request = { blockId, bytes: BLOCKS / 3, waitSignal: undefined, directory: null };
+    const made = space.make(
+      request,
+      (nowMs, askBeforeMs) => tiers.reserve(request.bytes, nowMs, askBeforeMs),
       async () => {},
     );
     if (state === "safe") assert.equal(await made, 0);
