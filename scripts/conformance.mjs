@@ -44,7 +44,7 @@ const PLANTED = [
   {
     name: "voters hearing a leader help to depose it",
     file: core,
-    find: 'this.#role.kind === "leader" || this.#electionElapsedTicks < this.#patience.ticks',
+    find: 'this.#role.kind === "leader" || this.#electionElapsedTicks < this.#electionTimeout.ticks',
     replace: "false",
   },
   {

@@ -191,8 +191,8 @@ export const BLIND_BUGS = [
     name: "cachedAbsenceOutlivesInterval",
     area: "freshness",
     file: "src/master/leader/sync/ufs_loader.ts",
-    find: "if (this.#cachesAbsence(path)) return sinceMs;",
-    replace: "if (this.#cachesAbsence(path)) return CACHED;",
+    find: "if (this.#settings.cachesAbsence(path)) return sinceMs;",
+    replace: "if (this.#settings.cachesAbsence(path)) return CACHED;",
     effect:
       "With negative caching, an external file whose name was once looked up stays missing after the sync interval.",
   },

@@ -140,9 +140,9 @@ export const PLANTED_BUGS = [
     also: [
       {
         file: "src/consensus/journal/replicated_journal.ts",
-        find: "if (!isSameReign) this.#endReign();",
+        find: "if (!isSameTerm) this.#endLeadership();",
         replace:
-          'if (!isSameReign) this.#endReign();\n    if (softState.role === "leader" && this.#servingTerm === null) this.#beginServing(softState.term);',
+          'if (!isSameTerm) this.#endLeadership();\n    if (softState.role === "leader" && this.#servingTerm === null) this.#beginServing(softState.term);',
       },
     ],
   },

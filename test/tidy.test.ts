@@ -100,8 +100,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 /** Files that start a process or are a package's door; nothing imports them. */
-const ENTRY_POINTS =
-  /^src\/(main|cli_main|journal_thread_main|data_thread_main|library)\.ts$/;
+const ENTRY_POINTS = /^src\/(main|cli_main|journal_thread_main|data_thread_main|library)\.ts$/;
 
 /** These folders only group others, which the rules name without them. */
 const ungrouped = (path: string) =>

@@ -418,7 +418,7 @@ test("a second leader in a term is an invariant violation", () => {
   assert.throws(() => cluster.ask(3, 1, 1, heartbeat()), /a term has at most one leader/);
 });
 
-test("earlier pauses prolong the patience with a silent leader, but not after its death", () => {
+test("earlier pauses prolong the timeout for a silent leader, but not after its death", () => {
   const silence = { silenceTicksMin: 50, silenceTicksMax: 250 };
   const spread = electionTicksMax - electionTicksMin;
   /** Number of ticks of silence until there is a new leader. */
@@ -438,7 +438,7 @@ test("earlier pauses prolong the patience with a silent leader, but not after it
       cluster.round(5);
       for (const isLeaderPaused of [true, false]) {
         const paused = isLeaderPaused ? [2, 3] : [1];
-        // A pause longer than the minimum patience, after one that prepares for it.
+        // A pause longer than the minimum timeout, after one that prepares for it.
         for (const ticks of [Math.min(pauseTicks, 40), pauseTicks]) {
           for (const number of paused) cluster.tick(cluster.node(number), ticks);
           cluster.round(10);

@@ -3,8 +3,8 @@
  * state; it is asked to write images and to install them, one thing at a time.
  *
  * - A checkpoint is made after a number of entries, or after a while if there were some. Each
- *   member makes its own, at different moments. Without space on the disk it is tried again later; a
- *   master never stops for that.
+ *   member makes its own, at different moments. Without space on the disk it is tried again later;
+ *   a master never stops for that.
  * - Two are kept. The log may be trimmed up to the older one: if the newer one is found damaged,
  *   nothing is missing.
  * - At the start the state may be older than the newest sound checkpoint: the state was lost, or a

@@ -265,13 +265,13 @@ export class HostDaemon {
       host: bound === "0.0.0.0" ? "localhost" : bound,
       port: configuration.get(MasterKeys.rpcPort),
     };
-    const limitMs = ASK_TIMEOUT_MS;
+    const retryBudgetMs = ASK_TIMEOUT_MS;
     const admin = new JournalAdminClient({
       masters: masterRpcAddresses(configuration),
       auth,
-      limitMs,
+      retryBudgetMs,
     });
-    const own = new JournalAdminClient({ masters: [self], auth, limitMs });
+    const own = new JournalAdminClient({ masters: [self], auth, retryBudgetMs });
     try {
       await prepareStop({ admin, own, isForced, say: (line) => say(this.#console, line) });
     } finally {
