@@ -49,7 +49,7 @@ export async function moveToMedium(
     else
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
-        `Cannot move block ${id} to medium ${mediumType}: ${placement === null ? "there is no space" : "it is in use, or the disk failed"}`,
+        `Cannot move block ${id} to medium ${mediumType}: ${placement === null ? "there is no room" : "it is in use, or the disk failed"}`,
         "Try again later, or give that medium a larger quota",
       );
   }

@@ -19,7 +19,7 @@ const TRIES_MAX = 5;
 
 /**
  * Runs `work`; while it fails because the disk is full, frees space and runs it again.
- * @param freeSpace resolves to false when no space can be made
+ * @param freeSpace resolves to false when no space can be freed
  * @throws what `work` throws: RockpoolError RESOURCE_EXHAUSTED when the disk stays full
  */
 export function untilItFits<T>(
