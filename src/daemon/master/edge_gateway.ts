@@ -76,7 +76,9 @@ export function createMasterEdge(
     serves: () => parts.isServing(),
     term: () => parts.journal.status().term,
     leader: () => page.members().leader?.web ?? null,
-    masters: () => page.members().members.map(({ web }) => web),
+    // With ZooKeeper, a dead master stays a member only so that it is reported.
+    masters: () =>
+      page.members().members.flatMap(({ web, trouble }) => (trouble === "lost" ? [] : [web])),
   };
   const otherLeader = () => {
     const { members, leader } = page.members();
