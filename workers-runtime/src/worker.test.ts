@@ -124,7 +124,13 @@ test("the Worker follows masters to the leader, unless it must not", async (cont
 
 for (const [variables, type, caching] of [
   [{}, "text/plain", "no-cache"],
-  [{ ROCKPOOL_MAX_AGE: "0" }, "text/plain", "public, max-age=0"],
+  [{ ROCKPOOL_MAX_AGE: "3600" }, "text/plain", "no-cache"],
+  [{ ROCKPOOL_CACHE_CONTROL: "max-age=5" }, "text/plain", "max-age=5"],
+  [
+    { ROCKPOOL_STORED_HEADERS: "false", ROCKPOOL_MAX_AGE: "0" },
+    "text/html; charset=utf-8",
+    "public, max-age=0",
+  ],
   [{ ROCKPOOL_STORED_HEADERS: "false" }, "text/html; charset=utf-8", "public, max-age=60"],
 ] as const)
   test(`the Worker sends stored headers, unless its variables say otherwise: ${JSON.stringify(variables)}`, async (context) => {

@@ -17,8 +17,10 @@ export type Env = {
   readonly ROCKPOOL_TOKEN?: string;
   /** The directory to serve. */
   readonly ROCKPOOL_ROOT?: string;
-  /** Seconds for which files are cached; default: their stored `Cache-Control`, or else 60. */
+  /** Seconds for which files without a stored `Cache-Control` are cached; default: 60. */
   readonly ROCKPOOL_MAX_AGE?: string;
+  /** The `Cache-Control` of all files, instead of the stored one. */
+  readonly ROCKPOOL_CACHE_CONTROL?: string;
   /** "false": send no stored headers, and types by extension. */
   readonly ROCKPOOL_STORED_HEADERS?: string;
   /** "false": connect only to `ROCKPOOL_MASTERS`, as behind a proxy. */
@@ -62,7 +64,7 @@ function log({ status, message, remedy }: EdgeError): void {
 
 function fromCluster(request: Request, path: string, env: Env): Promise<Response> {
   const { ROCKPOOL_INDEX: index = "index.html", ROCKPOOL_NOT_FOUND: page = "404.html" } = env;
-  const { ROCKPOOL_MAX_AGE: maxAge } = env;
+  const { ROCKPOOL_MAX_AGE: maxAge = "60", ROCKPOOL_CACHE_CONTROL: cacheControl } = env;
   const root = (env.ROCKPOOL_ROOT ?? "").replace(/\/$/, "");
   const rockpool = connect({
     masters: listOf(env.ROCKPOOL_MASTERS),
@@ -70,8 +72,8 @@ function fromCluster(request: Request, path: string, env: Env): Promise<Response
     ...(env.ROCKPOOL_TOKEN === undefined ? {} : { token: env.ROCKPOOL_TOKEN }),
   });
   return respond(rockpool, request, root + path, {
-    defaultCacheControl: "public, max-age=60",
-    ...(maxAge !== undefined && { cacheControl: `public, max-age=${maxAge}` }),
+    defaultCacheControl: `public, max-age=${maxAge}`,
+    ...(cacheControl && { cacheControl }),
     storedHeaders: env.ROCKPOOL_STORED_HEADERS !== "false",
     origins: listOf(env.ROCKPOOL_ORIGINS),
     index,
