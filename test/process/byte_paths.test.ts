@@ -67,13 +67,26 @@ describe("bytes pass", { skip: reasonNotToMount() }, () => {
       assert.ok(CONTENT.equals(await files.readFile("/store/file")), state);
   });
 
-  test("to the library as plain arrays, whose slices are copies", async () => {
+  test("to the library as arrays whose slices are copies", async () => {
     await mounted.files.writeFile("/sliced", CONTENT);
     const kept: Uint8Array[] = [];
     const file = await mounted.files.openFile("/sliced");
     for await (const chunk of file.chunks({ reusesMemory: true })) kept.push(chunk.slice());
     assert.ok(CONTENT.equals(Buffer.concat(kept)));
-    assert.equal((await file.readWhole()).constructor, Uint8Array);
+    const whole = await file.readWhole();
+    whole.slice().fill(0);
+    assert.ok(CONTENT.equals(whole));
+  });
+
+  test("to the library as Buffers, which give their text", async () => {
+    await mounted.files.writeFile("/text", "hello");
+    const file = await mounted.files.openFile("/text");
+    assert.deepEqual(await file.readWhole(), Buffer.from("hello"));
+    for (const reusesMemory of [false, true]) {
+      let text = "";
+      for await (const chunk of file.chunks({ reusesMemory })) text += chunk;
+      assert.equal(text, "hello");
+    }
   });
 
   test("through a mount, also after its restart", async () => {

@@ -35,9 +35,14 @@ type Bounds = { readonly status: FileStatus; readonly start: number; readonly en
 
 const isSameVersion = (a: FileStatus, b: FileStatus) => a.id === b.id && a.revision === b.revision;
 
-/** A Buffer is no stand-in for it: its `slice` does not copy. */
-const plainBytesOf = ({ buffer, byteOffset, length }: Buffer, lengthBytes = length) =>
-  new Uint8Array(buffer, byteOffset, lengthBytes);
+const COPYING_SLICE = { value: Uint8Array.prototype.slice, writable: true, configurable: true };
+
+/**
+ * Programs use results as Buffers, and as the declared Uint8Arrays. Those differ only in `slice`,
+ * which for a Buffer would share memory that the next chunk may overwrite.
+ */
+const withCopyingSlice = (bytes: Buffer): Uint8Array =>
+  Object.defineProperty(bytes, "slice", COPYING_SLICE);
 
 const changedMeanwhile = (path: string) =>
   new RockpoolError(
@@ -113,7 +118,7 @@ export class OpenedFile {
         memory = Buffer.allocUnsafeSlow(length);
       copyBytes(payload.bytes, memory);
       payload.release();
-      yield plainBytesOf(memory, length);
+      yield withCopyingSlice(memory.subarray(0, length));
     }
   }
 
@@ -192,7 +197,7 @@ export class OpenedFile {
     const chunks = await this.payloadsAt(0, this.lengthBytes);
     const whole = copyOf(...chunks.map(({ bytes }) => bytes));
     releaseAll(chunks);
-    return plainBytesOf(whole);
+    return withCopyingSlice(whole);
   }
 
   /** @param take gets each chunk with its position in the range, and releases it */
