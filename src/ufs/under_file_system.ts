@@ -491,6 +491,8 @@ export interface Disks {
   realRoot(): Promise<string | null>;
   /** Whether a path below the root is a symbolic link. */
   isLink(path: string): Promise<boolean>;
+  /** Whether a path is a symbolic link whose target is missing, or outside of a directory. */
+  isLinkOutOf(path: string, directory: string): Promise<boolean>;
   /** Whether a directory has a symbolic link at any depth. */
   holdsLink(path: string): Promise<boolean>;
 }

@@ -85,10 +85,16 @@ describe("a folder's token", () => {
     symlinkSync("../b", join(store, "a/shared"));
     symlinkSync("../b/private", join(store, "a/file"));
     symlinkSync("../../../b", join(store, "a/deep/er/out"));
+    mkdirSync(join(store, "a/blobs"));
+    mkdirSync(join(store, "a/snapshots/1"), { recursive: true });
+    writeFileSync(join(store, "a/blobs/123"), "weights");
+    symlinkSync("../../blobs/123", join(store, "a/snapshots/1/model"));
+    symlinkSync("../../shared/private", join(store, "a/snapshots/1/chained"));
+    symlinkSync("snapshots/1", join(store, "a/latest"));
     assert.equal((await cluster.cli("fs", "mount", "/tenants", store)).exit, 0);
   });
 
-  test("follows, shows and moves no link of a directory store", async () => {
+  test("follows, shows and moves no link that leaves the folder", async () => {
     const client = await connect({ folder: "/tenants/a" });
     const { id } = await (await connect()).status("/tenants/a/shared/private");
     for (const name of ["shared/private", "file", "deep/er/out/private", "shared/none"]) {
@@ -109,6 +115,23 @@ describe("a folder's token", () => {
     await cluster.cli("fs", "ls", "-R", "/tenants/a/deep");
     await edge.remove(client, "/tenants/a/deep", { recursive: true });
     assert.equal(readFileSync(join(store, "b/private"), "utf8"), "b/private");
+  });
+
+  test("follows links that stay in the folder, but does not move them", async () => {
+    for (const scope of ["/tenants/a", "/"]) {
+      const client = await connect({ folder: scope });
+      assert.equal(text(await client.read("/tenants/a/latest/model")), "weights");
+    }
+    const client = await connect({ folder: "/tenants/a" });
+    const lengths: Record<string, number> = {};
+    for await (const { name, lengthBytes } of client.list("/tenants/a/latest"))
+      lengths[name] = lengthBytes;
+    assert.deepEqual(lengths, { chained: 0, model: 7 });
+    await assert.rejects(client.read("/tenants/a/latest/chained"), DENIED);
+    for (const link of ["/tenants/a/latest", "/tenants/a/latest/model"])
+      await assert.rejects(edge.rename(client, link, "/tenants/a/blobs/moved"), DENIED);
+    const narrow = await connect({ folder: "/tenants/a/snapshots" });
+    await assert.rejects(narrow.read("/tenants/a/snapshots/1/model"), DENIED);
   });
 
   test("moves other directories, and works where its own path is a link", async () => {

@@ -54,7 +54,7 @@ export function bodyOf(bytes: Uint8Array, startBytes: number, endBytes: number):
 export class MemoryFiles implements EdgeFiles {
   readonly files = new Map<string, Uint8Array>();
   readonly headers = new Map<string, Readonly<Record<string, string>> | null>();
-  readonly storeLinks = { isLink: async () => false, holdsLink: async () => false };
+  readonly storeLinks = { isLinkOutOf: async () => false, holdsLink: async () => false };
   readonly operations: string[] = [];
   /** The operation of each write. */
   readonly writes: (string | null)[] = [];

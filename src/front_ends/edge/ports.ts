@@ -60,8 +60,9 @@ export type EdgeWriteOptions = {
 export interface EdgeFiles {
   /** The native links of directory stores, which all other calls follow. */
   readonly storeLinks: {
-    isLink(path: Path): Promise<boolean>;
-    /** At any depth below the path. */
+    /** Also true for a link whose target is missing. */
+    isLinkOutOf(path: Path, directory: Path): Promise<boolean>;
+    /** At the path, or at any depth below it. */
     holdsLink(path: Path): Promise<boolean>;
   };
   status(user: string, path: string): Promise<EdgeStatus>;

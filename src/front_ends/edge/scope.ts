@@ -2,8 +2,9 @@
  * Confines a token to a folder or a file. Every route reaches files through this wrapper, so none
  * checks paths by itself. Paths are normalised first.
  *
- * The gateway follows none of Rockpool's own links. Those of a directory store are refused here.
- * Such a token can neither make nor move a link, so it cannot put one behind a finished check.
+ * The gateway follows none of Rockpool's own links. Those of a directory store are refused here
+ * unless they stay in the folder. Such a token can neither make nor move a link, so it cannot put
+ * one behind a finished check.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
@@ -31,11 +32,11 @@ function linkRefusal(what: string, { kind, path }: Scope): RockpoolError {
 }
 
 /** Links at and above the scope's own path are the choice of the token's signer. */
-async function requireNoLink({ storeLinks }: EdgeFiles, scope: Scope, path: string) {
+async function requireNoLinkOut({ storeLinks }: EdgeFiles, scope: Scope, path: string) {
   let at = scope.path;
   for (const name of namesOf(parsePath(path)).slice(namesOf(at).length)) {
     at = childOf(at, name);
-    if (await storeLinks.isLink(at)) throw linkRefusal(`${at} is`, scope);
+    if (await storeLinks.isLinkOutOf(at, scope.path)) throw linkRefusal(`${at} is`, scope);
   }
 }
 
@@ -46,10 +47,11 @@ const asEmptyFile = ({ id, path, name }: EdgeStatus): EdgeStatus => ({
   ...{ persistence: "PERSISTED", cachedPercent: 0, etag: '""' },
 });
 
-async function withEmptyLinks({ storeLinks }: EdgeFiles, page: EdgePage): Promise<EdgePage> {
+async function withEmptyLinks({ storeLinks }: EdgeFiles, scope: Scope, page: EdgePage) {
   const entries = [...page.entries];
   await forEachLimited(page.entries.entries(), ENTRIES_AT_ONCE, async ([index, entry]) => {
-    if (await storeLinks.isLink(parsePath(entry.path))) entries[index] = asEmptyFile(entry);
+    if (await storeLinks.isLinkOutOf(parsePath(entry.path), scope.path))
+      entries[index] = asEmptyFile(entry);
   });
   return { ...page, entries };
 }
@@ -65,7 +67,7 @@ export function confined(files: EdgeFiles, scope: Scope | undefined): EdgeFiles 
         `The token is limited to the ${scope.kind} ${scope.path}`,
         "Name a path within it, or use another token",
       );
-    await requireNoLink(files, scope, path);
+    await requireNoLinkOut(files, scope, path);
     return path;
   };
   const changed = (path: string) => allowed(path, !isFolder || parsePath(path) !== scope.path);
@@ -73,7 +75,7 @@ export function confined(files: EdgeFiles, scope: Scope | undefined): EdgeFiles 
     storeLinks: files.storeLinks,
     status: async (user, path) => files.status(user, await allowed(path)),
     list: async (user, path, ...rest) =>
-      withEmptyLinks(files, await files.list(user, await allowed(path, isFolder), ...rest)),
+      withEmptyLinks(files, scope, await files.list(user, await allowed(path, isFolder), ...rest)),
     async open(user, path, id) {
       const file = await files.open(user, await allowed(path), id, (now) => isInScope(scope, now));
       if (id !== undefined) await allowed(file.status.path);

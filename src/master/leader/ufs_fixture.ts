@@ -122,6 +122,9 @@ export class WatchedUfs implements UnderFileSystem {
   isLink(path: string) {
     return this.#work(() => this.#inner.isLink(path));
   }
+  isLinkOutOf(path: string, directory: string) {
+    return this.#work(() => this.#inner.isLinkOutOf(path, directory));
+  }
   holdsLink(path: string) {
     return this.#work(() => this.#inner.holdsLink(path));
   }

@@ -360,6 +360,15 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     });
   }
 
+  async isLinkOutOf(path: string, directory: string): Promise<boolean> {
+    if (!(await this.isLink(path))) return false;
+    return this.#inTurn("look at", path, async () => {
+      const real = (name: string) => realpath(this.#check(name)).catch(nullIfNowhere);
+      const [target, within] = [await real(path), await real(directory)];
+      return target === null || within === null || !isInside(within, target);
+    });
+  }
+
   holdsLink(path: string): Promise<boolean> {
     return this.#atOnce("look into", [path], async (check) =>
       holdsLink(this.#treeFor(check), await this.#locate(path)),

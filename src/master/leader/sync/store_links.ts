@@ -3,7 +3,7 @@
  * and does not record them, so the store is asked each time. Other stores have none.
  * @module
  */
-import type { Path } from "../../../base/common/path.ts";
+import { isWithin, type Path, parsePath } from "../../../base/common/path.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 
@@ -14,21 +14,25 @@ export class StoreLinks {
     this.#parts = parts;
   }
 
-  async isLink(path: Path): Promise<boolean> {
-    const { disks, within, ufsUri } = this.#resolve(path);
-    return disks !== undefined && this.#parts.breakerOf(ufsUri).read(disks.isLink(within));
+  /** @param directory above the path; it may lie above the path's mount */
+  async isLinkOutOf(path: Path, directory: Path): Promise<boolean> {
+    const { disks, within, mount } = this.#resolve(path);
+    if (disks === undefined) return false;
+    const root = parsePath(mount.path);
+    const top = this.#resolve(isWithin(root, directory) ? directory : root);
+    return this.#parts.breakerOf(mount.ufsUri).read(disks.isLinkOutOf(within, top.within));
   }
 
-  /** At any depth below a path. Not behind the breaker, whose timeout a large tree may exceed. */
+  /** At or below a path. Not behind the breaker, whose timeout a large tree may exceed. */
   async holdsLink(path: Path): Promise<boolean> {
     const { disks, within } = this.#resolve(path);
-    return disks?.holdsLink(within) ?? false;
+    return disks !== undefined && ((await disks.isLink(within)) || disks.holdsLink(within));
   }
 
   #resolve(path: Path) {
     const { state, ufs } = this.#parts;
     const { mount, ufsPath } = state.view.mounts().resolve(path);
     const { disks } = ufs(mount.ufsUri).capabilities;
-    return { disks, within: pathWithinStore(ufsPath), ufsUri: mount.ufsUri };
+    return { disks, within: pathWithinStore(ufsPath), mount };
   }
 }
