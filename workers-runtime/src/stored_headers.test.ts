@@ -20,7 +20,7 @@ const policyOf = async (name: string, type: string, options?: RespondOptions) =>
   (await sent(name, { "content-type": type }, options))["content-security-policy"];
 
 test("a stored type that runs script is sandboxed if the extension says otherwise", async () => {
-  for (const name of ["a.png", "a.BMP", "a.3gp", "a.txt", "a.html.pdf"])
+  for (const name of ["a.png", "a.BMP", "a.3gp", "a.txt", "a.html.pdf", "a.docx", "a.tar.gz"])
     for (const type of [
       ...["text/html", "TEXT/HTML; charset=utf-8", "image/png, text/html", "image/svg+xml"],
       ...["application/xhtml+xml", "text/xml", "text/xsl", "multipart/x-mixed-replace; boundary=a"],
@@ -35,6 +35,11 @@ test("pages, other content, and the caller's own types are not sandboxed", async
   assert.equal(await policyOf("a.xhtml", "application/xhtml+xml"), undefined);
   assert.equal(await policyOf("a.png", "image/webp"), undefined);
   assert.equal(await policyOf("a.png", "text/html", { contentType: "text/html" }), undefined);
+});
+
+test("a page whose name has a dot, but no extension of other content, is not sandboxed", async () => {
+  for (const name of ["v1.2.x", "john.doe", "2.0-beta", "index.html.en", "page.html.gz"])
+    assert.equal(await policyOf(name, "text/html"), undefined, name);
 });
 
 test("an unusual suffix does not make a page", async () => {

@@ -51,6 +51,12 @@ const SCRIPTED: readonly (readonly [type: RegExp, extensions?: RegExp])[] = [
   [/multipart/i],
 ];
 
+/** Common extensions of content that runs no script, beside those of `TYPES`. */
+const OTHER_CONTENT =
+  /^(bmp|tiff?|hei[cf]|jxl|jfif|apng|psd|raw|dng|docx?|xlsx?|pptx?|od[tsp]|rtf|epub|tsv|ya?ml|log|bin|dat|exe|apk|dmg|iso|jar|tar|t?gz|bz2|xz|zst|7z|rar|avi|mkv|wmv|mpe?g|flv|3gp|ttf|otf)$/;
+/** Extensions that are made of these are taken at their word. */
+const PLAIN_EXTENSION = /^[a-z\d][a-z\d-]*$/;
+
 export type Span = { readonly offset: number; readonly length: number };
 
 export type Plan = {
@@ -122,10 +128,17 @@ const extensionOf = (name: string) => /\.(?!\d+$)([^.]*)$/.exec(name.toLowerCase
 /** Searches the whole value, since browsers take the last of several types. */
 const scriptedKinds = (type: string) => SCRIPTED.filter(([kind]) => kind.test(type));
 
+/** The end of "v1.2.x" or "john.doe" promises nothing. That of "a.png~" may pass for an image. */
+const promisesContent = (extension: string) =>
+  !PLAIN_EXTENSION.test(extension) ||
+  TYPES.has(extension) ||
+  OTHER_CONTENT.test(extension) ||
+  SCRIPTED.some(([, names]) => names?.test(extension));
+
 /** Whether a type would run script although the name promises other content. */
 function isDisguised(name: string, type: string): boolean {
-  const extension = extensionOf(name);
-  if (extension === undefined) return false;
+  const extension = extensionOf(name.replace(/(?<=\.html?)\.(gz|br)$/i, ""));
+  if (extension === undefined || !promisesContent(extension)) return false;
   return scriptedKinds(type).some(([, names]) => !names?.test(extension));
 }
 
