@@ -24,6 +24,11 @@ export class ClientRate {
     return this.#leadNowMs() < 0;
   }
 
+  /** Whether the process has waited in vain for the whole grace period. */
+  get isSilent(): boolean {
+    return this.#waitedMs() > GRACE_MS;
+  }
+
   /** The process begins to wait for the client, unless it waits already. */
   wait(): void {
     this.#awaitedSinceMs ??= this.#clock.monotonicMs();
@@ -38,7 +43,11 @@ export class ClientRate {
   }
 
   #leadNowMs(): number {
+    return this.#leadMs - this.#waitedMs();
+  }
+
+  #waitedMs(): number {
     const sinceMs = this.#awaitedSinceMs;
-    return this.#leadMs - (sinceMs === null ? 0 : this.#clock.monotonicMs() - sinceMs);
+    return sinceMs === null ? 0 : this.#clock.monotonicMs() - sinceMs;
   }
 }

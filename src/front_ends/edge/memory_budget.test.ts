@@ -179,18 +179,24 @@ for (const megabits of [1, 10, 20])
     assert.deepEqual([...new Set(burst.map(({ client }) => client.fate))], ["done"]);
   });
 
-test("a token's uploads give way to its own if all together are too slow", async () => {
-  const { time, start } = setUp();
-  const burst = await start(49, "ann");
-  for (let second = 0; second < 40; second++) {
-    for (const { rate } of burst.slice(0, 48)) {
-      rate.moved(10);
-      rate.wait();
+for (const [silentCount, fate, title] of [
+  [0, "waiting", "a token's slow streams do not give way to its own uploads"],
+  [1, "running", "a token's silent upload gives way to its own"],
+] as const)
+  test(title, async () => {
+    const { time, start } = setUp();
+    const burst = await start(49, "ann");
+    for (const { rate } of burst.slice(0, 48)) rate.wait();
+    for (let second = 0; second < 40; second++) {
+      for (const { rate } of burst.slice(silentCount, 48)) {
+        rate.moved(10);
+        rate.wait();
+      }
+      await time.pass(1000);
     }
-    await time.pass(1000);
-  }
-  assert.deepEqual([withFate(burst, "evicted").length, burst.at(-1)?.fate], [1, "running"]);
-});
+    assert.deepEqual(withFate(burst, "evicted"), burst.slice(0, silentCount));
+    assert.equal(burst.at(-1)?.fate, fate);
+  });
 
 test("beside a site's moving download, a stalled one gives way, and a wait ends in time", async () => {
   const { time, start } = setUp();

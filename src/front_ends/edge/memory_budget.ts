@@ -434,14 +434,17 @@ export class MemoryBudget {
   }
 
   /**
-   * A tenant that holds less is spared, so that nobody ends others' transfers by a flood. So are a
-   * tenant's own uploads while they keep the minimum rate together: they may share one uplink.
+   * A tenant that holds less is spared, so that nobody ends others' transfers by a flood. A
+   * tenant's own uploads may share one uplink, or stream a slow source that cannot be repeated. So
+   * only a silent one is ended, and none while they keep the minimum rate together.
    */
   #slowRival({ heldBytes, tenant }: Queue): Entry | undefined {
     for (const rival of this.#queues.values()) {
       if (rival.heldBytes < heldBytes) continue;
-      if (rival.tenant === tenant && rival.kind === "upload" && !rival.rate.isTooLow) continue;
-      for (const entry of rival.running) if (entry.rate.isTooLow) return entry;
+      const isOwn = rival.tenant === tenant && rival.kind === "upload";
+      if (isOwn && !rival.rate.isTooLow) continue;
+      for (const entry of rival.running)
+        if (isOwn ? entry.rate.isSilent : entry.rate.isTooLow) return entry;
     }
     return undefined;
   }
