@@ -54,6 +54,14 @@ test("a property replaces its share, and more fetch memory raises the default bu
   assert.deepEqual(sized("worker", 2, 64, set), [0, 640 + 1024 - 256]);
 });
 
+test("the edge keeps its capacity under a small budget, unless its own property is set", () => {
+  const host = { cores: 2, memoryBytes: 64 * GiB };
+  assert.ok(dataPlane().pool.shareOf("edge") < 512 * MiB);
+  assert.equal(memoryFor("edge", configured(), host), 512 * MiB);
+  const set = configured({ "rockpool.edge.memory.max": "32MB" });
+  assert.equal(memoryFor("edge", set, host), 32 * MiB);
+});
+
 test("limits of address space and descriptors give fewer threads", () => {
   const within = (addresses: number | string, files: number) => {
     const limits = `Max open files  ${files}  ${files}  files\nMax address space  ${addresses}  x`;

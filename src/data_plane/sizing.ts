@@ -81,6 +81,12 @@ export function threadCountWithin(limits: ProcessLimits): { count: number; reaso
   return { count, reason: `The limit of ${limit} allows no more` };
 }
 
+function defaultBudgetOf(kind: string, threadCount: number, host: Host): number {
+  const { baseBytes, threadBytes } =
+    BUDGETS[["master", "worker"].includes(kind) ? "server" : "client"];
+  return Math.min(baseBytes + threadCount * threadBytes, HOST_SHARE_MAX * host.memoryBytes);
+}
+
 export function sizeOf(kind: string, configuration: Configuration, host = thisHost()): PlaneSize {
   const givenBytes = configuration.get(CommonKeys.bufferMemory);
   const readerCount = kind === "worker" ? configuration.get(WorkerKeys.readerProcesses) : null;
@@ -88,9 +94,7 @@ export function sizeOf(kind: string, configuration: Configuration, host = thisHo
   const threadCount = DATA_DAEMONS.includes(kind)
     ? (givenCount ?? defaultThreadCount(host, givenBytes ?? Infinity))
     : 0;
-  const { baseBytes, threadBytes } =
-    BUDGETS[["master", "worker"].includes(kind) ? "server" : "client"];
-  const bytes = Math.min(baseBytes + threadCount * threadBytes, HOST_SHARE_MAX * host.memoryBytes);
+  const bytes = defaultBudgetOf(kind, threadCount, host);
   const hasOwnFetches = kind === "worker" && configuration.isSet(SHARE_KEYS.fetch);
   const addedBytes = hasOwnFetches
     ? Math.max(0, configuration.get(SHARE_KEYS.fetch) - shareOf("fetch", bytes))
@@ -103,8 +107,14 @@ export function sizeOf(kind: string, configuration: Configuration, host = thisHo
 }
 
 /** A share of this process's budget, unless its own property is set. */
-export function memoryFor(use: keyof typeof SHARE_KEYS, configuration: Configuration): number {
+export function memoryFor(
+  use: keyof typeof SHARE_KEYS,
+  configuration: Configuration,
+  host = thisHost(),
+): number {
   const key = SHARE_KEYS[use];
   if (configuration.isSet(key)) return configuration.get(key);
-  return Math.max(SHARE_BYTES_MIN, dataPlane().pool.shareOf(use));
+  // Less memory only slows the other uses down, but the edge would refuse visitors.
+  const bytesMin = use === "edge" ? shareOf(use, defaultBudgetOf("master", 0, host)) : 0;
+  return Math.max(SHARE_BYTES_MIN, bytesMin, dataPlane().pool.shareOf(use));
 }

@@ -44,7 +44,7 @@ export const EdgeKeys = {
   ),
   edgeMemoryMax: keySpec("rockpool.edge.memory.max", DATASIZE, "512MB", {
     scope: "SERVER",
-    doc: "Memory of a master or worker for the connections and transfers of edge clients; a slow download takes 320 KiB, and a long upload 8 MiB. Unless set: four fifths of `rockpool.data.memory`",
+    doc: "Memory of a master or worker for the connections and transfers of edge clients; a slow download takes 320 KiB, and a long upload 8 MiB. Unless set: four fifths of `rockpool.data.memory`, or of a master's default budget if that is more",
   }),
   edgeAdmissionTimeout: keySpec("rockpool.edge.admission.timeout", DURATION, "1min", {
     scope: "SERVER",
