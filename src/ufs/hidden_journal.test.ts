@@ -62,11 +62,19 @@ for (const spelling of ["real", "link"])
       () => store.setMode(`${j}/id`, 0),
       () => store.setMode(j, 0),
       () => store.setMode(root, 0),
-      () => store.setOwner(`${root}/a`, "nobody", ""),
+      () => store.setMode(`${root}/a`, 0o577),
+      () => store.setOwner(`${j}/id`, "nobody", ""),
     ];
     for (const change of changes) await assert.rejects(change, /the masters' journal/);
     assert.equal(readFileSync(`${j}/group/log/1`, "utf8"), "group/log/1");
   });
+
+test("a directory above a journal takes a mode that keeps its owner's rights", async (t) => {
+  const { store, root } = scene(t, "real");
+  await store.setMode(`${root}/a`, 0o777);
+  assert.equal(statSync(`${root}/a`).mode & 0o777, 0o777);
+  await store.setOwner(`${root}/a`, "", "");
+});
 
 test("files beside a journal stay usable", async (t) => {
   const { store, root, j } = scene(t, "real");

@@ -1,8 +1,9 @@
 /**
  * Hides the masters' journal where it lies inside a mounted store. Its files are not listed or
  * found, their names cannot be taken, and the directories above them cannot be removed or renamed.
- * Those keep their mode and owner in the store, since the masters could be locked out. Other files
- * in them stay usable.
+ * Nor do those lose their owner's rights in the store, which could lock the masters out. A store
+ * takes other changes of mode and owner only from that owner or a superuser, who keep their access.
+ * Other files in them stay usable.
  * @module
  */
 import { decorated } from "../base/common/decorated.ts";
@@ -14,6 +15,8 @@ import {
 } from "../base/common/store_location.ts";
 import type { MountedUfs } from "./ufs_uri.ts";
 import type { Objects, Paging, UfsStatus, UnderFileSystem } from "./under_file_system.ts";
+
+const OWNER_RIGHTS = 0o700;
 
 export type Journal = {
   /** URIs of its folder. */
@@ -51,12 +54,12 @@ class JournalPaths {
     return children.filter(({ name }) => !this.hides(`${directory}/${name}`));
   }
 
-  /** Called before a path is made. */
+  /** Called before a path is made or changed. */
   requireOutside(path: string): void {
     if (this.hides(path)) throw refusal(`${path} belongs to`);
   }
 
-  /** Called before a path is moved or removed, or gets another mode or owner. */
+  /** Called before a path is moved or removed, or its owner loses a right. */
   requireApart(path: string): void {
     this.requireOutside(path);
     if (this.#overlaps(path)) throw refusal(`${path} holds`);
@@ -153,12 +156,9 @@ function hidingObjects(objects: Objects, find: Find): Objects {
 function hidingStore(store: UnderFileSystem, find: Find): UnderFileSystem {
   const { paging, objects } = store.capabilities;
   const guarded =
-    <A extends unknown[], R>(
-      guard: "requireOutside" | "requireApart",
-      change: (path: string, ...rest: A) => Promise<R>,
-    ) =>
+    <A extends unknown[], R>(change: (path: string, ...rest: A) => Promise<R>) =>
     async (path: string, ...rest: A): Promise<R> => {
-      (await find())[guard](path);
+      (await find()).requireOutside(path);
       return change.call(store, path, ...rest);
     };
   /** A namespace may still know the journal from before it was hidden, and may forget it. */
@@ -194,10 +194,14 @@ function hidingStore(store: UnderFileSystem, find: Find): UnderFileSystem {
       journal.requireOutside(to);
       return store.rename(from, to, options);
     },
-    createDirectory: guarded("requireOutside", store.createDirectory),
-    create: guarded("requireOutside", store.create),
-    setMode: guarded("requireApart", store.setMode),
-    setOwner: guarded("requireApart", store.setOwner),
+    createDirectory: guarded(store.createDirectory),
+    create: guarded(store.create),
+    async setMode(path, mode) {
+      const keepsOwner = (mode & OWNER_RIGHTS) === OWNER_RIGHTS;
+      (await find())[keepsOwner ? "requireOutside" : "requireApart"](path);
+      return store.setMode(path, mode);
+    },
+    setOwner: guarded(store.setOwner),
     remove: removing(store.remove, false),
     findUnknown: removing(store.findUnknown, null),
     removeKnown: removing(store.removeKnown, null),
