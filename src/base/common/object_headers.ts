@@ -31,7 +31,7 @@ const MEASURE =
   "(md5(sum|chksum)?|sha-?\\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)";
 /** Words that leave such a name one of the object itself, unlike `git` in `git-hash`. */
 const NEUTRAL =
-  "(content|file|object|data|payload|hex|base64|b64|x|amz|unencrypted|gcsfuse|goog|reserved)";
+  "(content|large|file|object|data|payload|hex|base64|b64|x|amz|unencrypted|gcsfuse|goog|reserved)";
 const OF_BYTES = new RegExp(`^(${NEUTRAL}[-_.])*${MEASURE}([-_.](${MEASURE}|${NEUTRAL}))*$`, "i");
 const HAS_MEASURE = new RegExp(`(^|[-_.])${MEASURE}($|[-_.])`, "i");
 
@@ -98,11 +98,12 @@ export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
 export function survivesChange(name: string, value: unknown, change: ContentChange): boolean {
   if (change.isRewrite === true && name === "content-encoding")
     return typeof value === "string" && value.toLowerCase() === change.encoding;
-  if (change.isRewrite === true && name.startsWith(ENVELOPE)) return false;
+  // After a rewrite, `model-sha256` is as outdated as the `git-hash` of the old content.
+  if (change.isRewrite === true) return !name.startsWith(ENVELOPE) && !namesMeasure(name);
   return !(name.startsWith(META) && OF_BYTES.test(name.slice(META.length)));
 }
 
-/** Feature level 15 has also dropped metadata such as `git-hash`. */
+/** Includes metadata such as `git-hash`, which feature level 15 drops at any change. */
 export const namesMeasure = (name: string) =>
   name.startsWith(META) && HAS_MEASURE.test(name.slice(META.length));
 

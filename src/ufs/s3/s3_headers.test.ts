@@ -72,10 +72,19 @@ test("a rename looks for a KMS key only where an ETag is not known to be a diges
   assert.deepEqual([external - known, again], [1, [known, known]]);
 });
 
-test("a rewrite keeps metadata that is not of its bytes, and an encoding that they show", () => {
-  const others = ["team", "git-hash", "commit-sha1", "image-digest", "config_hash", "input-etag"];
-  const own = ["sha256", "content-md5", "gcsfuse_mtime", "checksum-sha-256", "s3cmd-attrs"];
-  const headers = new Map([...others, ...own].map((name) => [META + name, "x"]));
+const PROVENANCE = ["git-hash", "commit-sha1", "image-digest", "config_hash", "input-etag"];
+const DIGESTS = ["sha256", "content-md5", "gcsfuse_mtime", "large_file_sha1", "s3cmd-attrs"];
+const metadataOf = (names: readonly string[]) => new Map(names.map((name) => [META + name, "x"]));
+
+test("an append keeps metadata that is not of its bytes", () => {
+  const others = ["team", ...PROVENANCE];
+  const headers = metadataOf([...others, ...DIGESTS, "checksum-sha-256"]);
+  assert.deepEqual(forNewContent(headers, {}), metadataOf(others));
+});
+
+test("a rewrite keeps no digest under any name, and an encoding that its bytes show", () => {
+  const others = ["team"];
+  const headers = metadataOf([...others, ...PROVENANCE, ...DIGESTS, "model-sha256"]);
   headers.set("content-encoding", "gzip");
   const keptFor = (bytes: Uint8Array) => {
     const encoding = encodingIn(Object.fromEntries(xattrOfEncoding(bytes)));
