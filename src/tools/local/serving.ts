@@ -29,6 +29,7 @@ import { runningGateways } from "./gateways.ts";
 import type { LocalCluster } from "./plan.ts";
 import {
   directoryNameOf,
+  keptOptions,
   type MountRow,
   mountOptions,
   type ServedStore,
@@ -127,12 +128,15 @@ function sudoOwner({ uri }: ServedStore): readonly (readonly [string, string])[]
 }
 
 function mountNotes(
-  { uri }: ServedStore,
+  served: ServedStore,
   path: string,
   known: MountRow | undefined,
 ): readonly string[] {
-  const { store, names } = canonicalLocation(uri);
+  const { store, names } = canonicalLocation(served.uri);
   const notes: string[] = [];
+  const kept = keptOptions(served, known);
+  if (kept.length > 0)
+    notes.push(`It keeps ${kept.join(", ")} from an earlier start. -DKEY=VALUE changes them.`);
   if (known?.properties[UfsKeys.s3Anonymous.key] === "true")
     notes.push(
       `Its requests are unsigned. To use your keys, repeat this command after: bin/rockpool fs unmount ${path}`,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { directoryNameOf, mountOptions, planServing } from "./serving_plan.ts";
+import { directoryNameOf, keptOptions, mountOptions, planServing } from "./serving_plan.ts";
 
 const PLACE = { cwd: "/home/ann", clusterDir: "/home/ann/data", variables: {} };
 
@@ -68,6 +68,8 @@ test("the mount keeps the store's options of one start for later ones, but no ke
   const mount = { path: "/lake", ufsUri: "s3://lake", isReadOnly: false, isShared: false };
   const known = { ...mount, properties: { [MODE]: "0755" } };
   assert.equal(mountOptions(storeWith(), known), null);
+  assert.deepEqual(keptOptions(storeWith(), known), [`${MODE}=0755`]);
+  assert.deepEqual(keptOptions(first, known), []);
   assert.deepEqual(mountOptions(storeWith(`${MODE}=0700`), known), ["--option", `${MODE}=0700`]);
   assert.equal(mountOptions(first, { ...mount, properties: { "s3a.secretKey": "******" } }), null);
 });

@@ -156,6 +156,14 @@ export function directoryNameOf(uri: string): string {
   return (words.join("-").length < 3 ? ["store", ...words] : words).join("-");
 }
 
+/** The options of the known mount that this start has not named, as `key=value`. */
+export function keptOptions(store: ServedStore, known: MountRow | undefined): readonly string[] {
+  return Object.entries(known?.properties ?? {})
+    .filter(isPublicOption)
+    .filter(([key]) => !store.properties.has(key) && store.defined?.has(key) !== true)
+    .map((option) => option.join("="));
+}
+
 /**
  * The options for `fs mount` or `fs updateMount`; null when the known mount has them all.
  * @throws RockpoolError INVALID_ARGUMENT when the update, which replaces all options, drops one
