@@ -132,10 +132,7 @@ class Cluster {
 
 function assertGaveWay(error: unknown): void {
   assert.ok(isRockpoolError(error, "RESOURCE_EXHAUSTED"), String(error));
-  assert.match(
-    error.message,
-    /other files that are being written need room, too\. Write the file/,
-  );
+  assert.match(error.message, /other files that are being written need room, too\. Write the file/);
   assert.match(error.message, /remove files whose client was killed/);
 }
 
