@@ -77,8 +77,11 @@ describe("event notifications", { skip: !isReady }, () => {
     return names.sort().join();
   }
 
-  const shows = (path: string, wanted: string) =>
-    cluster.until(`${path} has ${wanted}`, async () => (await listing(path)) === wanted);
+  async function shows(path: string, wanted: string) {
+    await cluster
+      .until(`${path} has ${wanted}`, async () => (await listing(path)) === wanted)
+      .catch(async () => assert.equal(await listing(path), wanted));
+  }
 
   async function followChanges(s3: S3, endpoint: string, Bucket: string, QueueArn: string) {
     const path = `/${Bucket}`;

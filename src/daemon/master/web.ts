@@ -99,7 +99,7 @@ export async function startMasterWeb(
     context,
     new EventSync({
       files: () => client.get(),
-      mounts: () => watch.health.mounts(),
+      mounts: () => (parts.isServing() ? watch.health.mounts() : null),
       cachedPartOf: namespace.cachedPartOf,
     }),
   );

@@ -39,7 +39,8 @@ export function placesOf(
 type Parts = {
   /** A client, so that a standby can take events, too. */
   readonly files: () => Promise<FileSystem>;
-  readonly mounts: () => readonly Mount[];
+  /** Null on a standby, whose table may lack a new mount. */
+  readonly mounts: () => readonly Mount[] | null;
   readonly cachedPartOf: (path: Path) => Promise<Path>;
 };
 
@@ -56,8 +57,13 @@ export class EventSync {
    * @throws RockpoolError INVALID_ARGUMENT when it is no notification
    */
   async handle(notification: string, signal: AbortSignal): Promise<void> {
-    for (const object of changedObjects(notification))
-      for (const place of placesOf(this.#parts.mounts(), object))
+    const objects = changedObjects(notification);
+    if (objects.length === 0) return;
+    const mounts =
+      this.#parts.mounts() ??
+      (await (await this.#parts.files()).getMountTable({ hasSpace: false, signal }));
+    for (const object of objects)
+      for (const place of placesOf(mounts, object))
         await this.#limit.run(() => this.#sync(place, object, signal), signal);
   }
 
