@@ -197,6 +197,21 @@ describe("uploads", () => {
     assert.equal(text(await client.read("/won")), "abc"[ends.indexOf("won")]);
   });
 
+  test("one whose directory is renamed meanwhile gets the path that it has named", async () => {
+    const client = await connect();
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const source = writable.getWriter();
+    const written = edge.writeFile(client, "/rotated/inbox/late", readable);
+    await source.write(randomBytes(2 << 20));
+    await cluster.until("it has begun", () =>
+      client.status("/rotated/inbox").then(Boolean, () => false),
+    );
+    await edge.rename(client, "/rotated/inbox", "/rotated/batch");
+    await source.close();
+    await written;
+    assert.equal((await client.status("/rotated/inbox/late")).lengthBytes, 2 << 20);
+  });
+
   test("a burst of streams from more users than the leader keeps clients for", async () => {
     await files.createDirectory("/burst", { mode: 0o777 });
     const upload = async (_: unknown, at: number) =>

@@ -7,7 +7,7 @@
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import { orNull } from "../../../base/common/or_null.ts";
-import { isWithin, parsePath } from "../../../base/common/path.ts";
+import { isWithin, type Path, parsePath } from "../../../base/common/path.ts";
 import { HeaderCache } from "../../../base/world/header_cache.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { MasterState } from "../../../master/commands/state_machine.ts";
@@ -159,7 +159,7 @@ export class EdgeFiles implements EdgeFilesPort {
     const target = {
       client: () => writer.client.get(),
       hasLeases: hasLeases(state.view),
-      isTaken: () => targetOf(state.view.walk(parsePath(path))) !== null,
+      has: (at: Path) => targetOf(state.view.walk(at)) !== null,
     };
     writer.uses++;
     try {

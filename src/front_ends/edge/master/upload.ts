@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { META } from "../../../base/common/object_headers.ts";
-import { childOf, nameOf, parentOf, parsePath } from "../../../base/common/path.ts";
+import { childOf, nameOf, type Path, parentOf, parsePath } from "../../../base/common/path.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { SeenPath } from "../../../client/master_options.ts";
 import { closed } from "../../../client/write/closed.ts";
@@ -33,10 +33,10 @@ function attributesOf(given: Readonly<Record<string, string>>) {
 }
 
 export type UploadTarget = {
-  readonly client: () => Promise<Pick<FileSystem, "createFile">>;
+  readonly client: () => Promise<Pick<FileSystem, "createFile" | "createDirectory">>;
   readonly hasLeases: boolean;
-  /** Whether the namespace has something at the upload's path. */
-  readonly isTaken: () => boolean;
+  /** Whether the namespace has something at a path. */
+  readonly has: (path: Path) => boolean;
 };
 
 /**
@@ -57,7 +57,8 @@ export async function upload(
   const [client, { hasLeases }] = [await target.client(), target];
   const { isOverwrite, operation, signal, headers, seen } = options;
   const isNamed = isOverwrite && !hasLeases;
-  const first = isNamed ? childOf(parentOf(parsePath(path)), UPLOAD_PREFIX + randomUUID()) : path;
+  const parent = parentOf(parsePath(path));
+  const first = isNamed ? childOf(parent, UPLOAD_PREFIX + randomUUID()) : path;
   const out = await client.createFile(first, {
     isStaged: hasLeases,
     signal,
@@ -66,9 +67,12 @@ export async function upload(
   out.on("error", () => undefined); // the next call reports it
   out.dropOn(signal);
   try {
-    if (hasLeases && !isOverwrite && target.isTaken()) await requireFree(client, path);
+    if (hasLeases && !isOverwrite && target.has(parsePath(path))) await requireFree(client, path);
     const { chunks } = options.isConfined ? withoutLinkFile(path, body) : body;
     await pipeline(Readable.from(chunks, { objectMode: false }), out, { signal, end: false });
+    // As in S3, it gets its path even if the directory was moved meanwhile.
+    if (hasLeases && !target.has(parent))
+      await client.createDirectory(parent, { allowExists: true, signal });
     const swap = isOverwrite && { path, isOverwrite, operationId: operation ?? undefined };
     const status = await out.publish({
       ...swap,
