@@ -19,7 +19,7 @@ import { joinPieces } from "./under_file_system.ts";
 const MAKING = { owner: "", group: "", mode: 0o755 };
 
 /** A store with a journal and a user's file in `a/j`, opened as `real` or as `link`. */
-function scene(t: TestContext, spelling: string, ownsFolder = false) {
+function scene(t: TestContext, spelling: string) {
   const top = realpathSync(mkdtempSync(join(tmpdir(), "hidden-journal-")));
   t.after(() => rmSync(top, { recursive: true }));
   const folder = join(top, "real/a/j");
@@ -30,7 +30,6 @@ function scene(t: TestContext, spelling: string, ownsFolder = false) {
   const open = hidingJournal((uri) => stores.at(uri), {
     folders: [`file://${folder}/`],
     isOwn: (name) => name === "id" || name === "group",
-    ownsFolder,
     isAlias: () => false,
   });
   const root = join(top, spelling);
@@ -88,14 +87,14 @@ test("files beside a journal stay usable", async (t) => {
 });
 
 for (const [spelling, shown, hidden] of [
-  ["real/a", [], "j"],
+  ["real/a", ["j"], "j/id"],
   ["real/a/j", ["group-data"], "id"],
   ["link/a/j", ["group-data"], "group"],
   ["real/a/j/group", [], "log"],
   ["link/a/j/group/log", [], "1"],
 ] as const)
-  test(`a mount of ${spelling} shows its root, and nothing of a journal that owns a/j`, async (t) => {
-    const { store, root } = scene(t, spelling, true);
+  test(`a mount of ${spelling} shows its root, and nothing of a journal in a/j`, async (t) => {
+    const { store, root } = scene(t, spelling);
     assert.notEqual(await store.status(root), null);
     assert.deepEqual(
       (await store.list(root))?.map(({ name }) => name),
@@ -106,7 +105,7 @@ for (const [spelling, shown, hidden] of [
   });
 
 test("a mount of another directory in the journal's folder is left alone", async (t) => {
-  const { store, root } = scene(t, "real/a/j/data", true);
+  const { store, root } = scene(t, "real/a/j/data");
   mkdirSync(root);
   await store.createDirectory(`${root}/id`, MAKING);
   await store.setMode(root, 0o700);

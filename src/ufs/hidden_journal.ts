@@ -23,8 +23,6 @@ export type Journal = {
   readonly folders: readonly string[];
   /** Whether a name in the folder is the journal's. */
   readonly isOwn: (name: string) => boolean;
-  /** True if a mount above the folder hides it whole. */
-  readonly ownsFolder: boolean;
   /** Whether a mount is in the journal's store, although its URI spells that differently. */
   readonly isAlias: (...mount: Parameters<MountedUfs>) => boolean;
 };
@@ -89,15 +87,12 @@ function refusal(subject: string): RockpoolError {
 function hiddenBelow(
   root: CanonicalLocation,
   place: CanonicalLocation,
-  { folders, isOwn, ownsFolder }: Journal,
+  { folders, isOwn }: Journal,
 ): readonly Hidden[] {
   return folders.map(canonicalLocation).flatMap((folder): Hidden[] => {
     if (isLocationWithin(place, folder)) {
       const below = folder.names.slice(place.names.length);
-      const names = [...root.names, ...below];
-      return ownsFolder && below.length > 0
-        ? [{ directory: pathOf(names.slice(0, -1)), has: (name) => name === names.at(-1) }]
-        : [{ directory: pathOf(names), has: isOwn }];
+      return [{ directory: pathOf([...root.names, ...below]), has: isOwn }];
     }
     const isInside =
       isLocationWithin(folder, place) && isOwn(place.names[folder.names.length] ?? "");

@@ -40,13 +40,13 @@ export async function journalFiles(
   if (owner.kind !== "shared") {
     const isOwn = (name: string) => JOURNAL_FILE.test(name);
     const names = (await Promise.all(resolved.map((one) => readdir(one)))).flat().filter(isOwn);
-    const uris = [...folders, ...urisOf(names)];
-    return { folders, uris, isOwn, ownsFolder: true, isAlias: () => false };
+    return { folders, uris: urisOf(names), isOwn, isAlias: () => false };
   }
   const names = [IDENTITY_NAME, hex64(owner.groupId)];
   const hosts = nameNodeHostsOf(folder, journalStoreOptions(configuration));
   return {
-    ...{ folders, uris: urisOf(names), ownsFolder: false },
+    folders,
+    uris: urisOf(names),
     isOwn: (name) => names.includes(name),
     // Ports are not compared, since a name node has several.
     isAlias: (uri, properties) =>
