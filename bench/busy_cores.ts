@@ -2,7 +2,7 @@
  * Takes all cores of the machine, and counts the elections that a healthy cluster holds meanwhile.
  * @module
  */
-import { availableParallelism, loadavg } from "node:os";
+import { cpus, loadavg } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { FileSystem } from "../src/client/file_system.ts";
@@ -14,8 +14,7 @@ const WRITE_PAUSE_MS = 250;
 
 /** Spins one thread for each core until this process ends. */
 export function takeAllCores(): void {
-  for (let core = 0; core < availableParallelism(); core++)
-    new Worker("for (;;);", { eval: true }).unref();
+  for (let core = 0; core < cpus().length; core++) new Worker("for (;;);", { eval: true }).unref();
 }
 
 /** Writes a small file and reads the term, by turns. A failed write ends the watch. */

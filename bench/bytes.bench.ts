@@ -1,9 +1,9 @@
 /**
- * The CPU that a GB costs on each way through a mount: with `rockpool.core=wasm` and `js`, with data
- * threads, and through rclone. One program reads or writes one file. The bucket is MinIO behind TLS.
- * Needs Python, and rclone or micromamba.
+ * The CPU that a GB costs on each way through a mount: with `rockpool.core=wasm` and `js` on four
+ * data threads, without threads, and through rclone. One program reads or writes one file. The
+ * bucket is MinIO behind TLS. Needs Python, and rclone or micromamba.
  *
- * `node scripts/bench.mjs bytes [--only=rclone,wasm,js,threads] [--mib=1024] [--rounds=3]`
+ * `node scripts/bench.mjs bytes [--only=rclone,wasm,js,no-threads] [--mib=1024] [--rounds=3]`
  * @module
  */
 import { execFile, spawn } from "node:child_process";
@@ -32,9 +32,9 @@ import { chosen, figure, numberFlag, printTable, saveResults } from "./harness.t
 const FILE_BYTES = numberFlag("mib", 1024) * 2 ** 20;
 const ROUNDS = numberFlag("rounds", 3);
 const SETUPS = {
-  wasm: ["rockpool.core=wasm", "rockpool.data.threads=0"],
-  js: ["rockpool.core=js", "rockpool.data.threads=0"],
-  threads: ["rockpool.core=wasm", "rockpool.data.threads=4"],
+  wasm: ["rockpool.core=wasm", "rockpool.data.threads=4"],
+  js: ["rockpool.core=js", "rockpool.data.threads=4"],
+  "no-threads": ["rockpool.core=wasm", "rockpool.data.threads=0"],
 };
 
 const UNCACHED = `import mmap, os, sys, zlib
@@ -229,7 +229,7 @@ async function measureSetup(
   await step("cached on a peer", { ...relayed, pids: [...relayed.pids, own] }, PROGRAMS.read);
 }
 
-const setups = chosen("only", ["rclone", "wasm", "js", "threads"] as const);
+const setups = chosen("only", ["rclone", "wasm", "js", "no-threads"] as const);
 await withCleanUp(async (deferToEnd) => {
   const endpoint = await startBucket(deferToEnd);
   for (const setup of setups)

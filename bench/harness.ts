@@ -10,7 +10,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { cpus, loadavg, totalmem } from "node:os";
+import { availableParallelism, cpus, loadavg, totalmem } from "node:os";
 
 export type BenchCase = {
   readonly name: string;
@@ -121,6 +121,7 @@ export function machineFacts() {
     commit: commit(),
     cpu: cpus()[0]?.model ?? "unknown",
     cpuCount: cpus().length,
+    coresSeen: availableParallelism(),
     memoryBytes: totalmem(),
     loadAverage: loadavg().map(round),
     platform: `${process.platform} ${process.arch}`,
@@ -146,6 +147,8 @@ export function figure(value: number): string {
     ? value.toLocaleString("en-US", { maximumSignificantDigits: 3 })
     : "–";
 }
+
+export const tenths = (value: number) => figure(Math.round(10 * value) / 10);
 
 type Row = readonly (string | number)[];
 

@@ -1,10 +1,10 @@
 /**
- * Measures all that the README shows, and WebAssembly beside JavaScript. After each part, its figures
- * are written into README.md and docs/performance.md. A part that cannot finish keeps its former
- * result; one that misses a target is published.
+ * Measures all that the README shows or refers to. After each part, its figures are written into
+ * README.md and docs/performance.md. A part that cannot finish keeps its former result; one that
+ * misses a target is published.
  *
  * `--only=A,B` selects among the parts of readme/parts.ts. The first run also installs their tools.
- * Needs root, FUSE, iproute2, nftables, Go, a JDK, Maven, Python and micromamba.
+ * Needs root, FUSE, iproute2, nftables, Go, a JDK, Maven, Python, micromamba and SeaweedFS.
  * @module
  */
 import { spawnSync } from "node:child_process";

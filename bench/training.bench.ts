@@ -17,7 +17,7 @@ import { S3Server } from "../test/services/s3_servers.ts";
 import { type Site, withCleanUp } from "./cold/systems.ts";
 import { ROUTES, SYNC_SECONDS } from "./dataset/routes.ts";
 import { printTable, saveResults } from "./harness.ts";
-import { STEPS, type TrainingRow } from "./readme/figures.ts";
+import { STEPS, type TrainingRow } from "./readme/job_figures.ts";
 
 const CHECKPOINT_BYTES = 64 * MiB;
 const COMPARED = ["rockpool-mount", "direct"];

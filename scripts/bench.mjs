@@ -1,11 +1,14 @@
 /**
  * Runs benches, one process each: `node scripts/bench.mjs kernels` for bench/kernels.bench.ts,
- * without a name for all. Flags go to the bench. Results appear in bench/results/.
+ * without a name for all. Flags go to the bench. Results appear in bench/results/. On a small
+ * machine, processes see eight cores, so that they start data threads as on users' hosts.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
+import { seeCores } from "./cores.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import "./help.mjs";
 
@@ -20,6 +23,7 @@ if (found.length === 0) {
   process.exit(1);
 }
 buildIfStale();
+if (availableParallelism() < 8) seeCores();
 let status = 0;
 for (const name of found) {
   const outfile = `dist/bench/${name}-${process.pid}.js`;

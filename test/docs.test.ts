@@ -101,7 +101,7 @@ test("the figures of the README's bench are those of its results", () => {
   if (IS_WRITING) writeFigures();
   for (const path of FIGURE_PAGES) {
     const text = readFileSync(path, "utf8");
-    assert.match(text, /<!-- figures jobs -->/);
+    assert.match(text, /<!-- figures \w+ -->/);
     assert.equal(text, withFigures(text));
   }
 });

@@ -2,13 +2,11 @@
  * Calculates the limits of a cluster from the results of bench/leader.bench.ts.
  * @module
  */
-import { readFileSync } from "node:fs";
 import { tableOf } from "../harness.ts";
+import { storedResult } from "./parts.ts";
 
 export function leader(): string {
-  const costMs: Record<string, number> = JSON.parse(
-    readFileSync("bench/results/leader.json", "utf8"),
-  ).costMs;
+  const { costMs } = storedResult<{ costMs: Record<string, number> }>("leader");
   return tableOf(
     ["a file of 4 KiB", "ms of the leader's main thread", "at most a second, calculated"],
     Object.entries(costMs).map(([operation, ms]) => [

@@ -1,31 +1,35 @@
 /**
- * The runs behind the README's figures. Each stores bench/results/readme/PART.json.
+ * The runs behind the figures of the README and of its comparisons in docs/performance.md. Each
+ * stores bench/results/readme/PART.json.
  * @module
  */
+import { readFileSync } from "node:fs";
+
+const COLD_WORK = "--work=large,footers,tree";
 
 /** A bench and its flags. `minutes` is its planned time on two cores. */
 export const PARTS = {
-  rollout: { minutes: 2, words: ["fleet", "--only=fan-out", "--routes=no cache,mount"] },
   training: { minutes: 5, words: ["training"] },
   spark: { minutes: 3, words: ["spark", "--routes=rockpool,negative-cache,magic"] },
-  failover: {
-    minutes: 1.5,
-    words: ["gap", "--only=rockpool", "--trials=3", "--cap=5"],
-  },
-  edge: { minutes: 2, words: ["edge_site"] },
-  core: { minutes: 1.5, words: ["core", "--pairs=2"] },
-  alluxio: {
+  fleet: { minutes: 5, words: ["fleet", "--only=fan-out,pooling"] },
+  cold: {
     minutes: 3,
-    words: [
-      "cold",
-      "--rounds=1",
-      "--systems=rockpool-java,alluxio-java",
-      "--work=large,footers,tree",
-    ],
+    words: ["cold", "--systems=rockpool-mount,rclone-mount,direct", COLD_WORK],
   },
+  alluxio: { minutes: 4, words: ["cold", "--systems=rockpool-java,alluxio-java", COLD_WORK] },
+  small_files: { minutes: 2, words: ["small_files"] },
+  failover: { minutes: 1.5, words: ["gap", "--only=rockpool", "--trials=3", "--cap=5"] },
+  alluxio_failover: { minutes: 4, words: ["gap", "--only=alluxio", "--trials=3", "--cap=16"] },
+  edge: { minutes: 2, words: ["edge_site"] },
+  bytes: { minutes: 5, words: ["bytes"] },
+  leader: { minutes: 1, words: ["leader"] },
+  core: { minutes: 1.5, words: ["core", "--pairs=2"] },
 } as const;
 
 export type Part = keyof typeof PARTS;
 export const PART_NAMES = Object.keys(PARTS) as Part[];
 
 export const resultPath = (part: Part) => `bench/results/readme/${part}.json`;
+
+export const storedResult = <Result>(part: Part): Result =>
+  JSON.parse(readFileSync(resultPath(part), "utf8"));
