@@ -10,19 +10,24 @@ import { documentOf, NOTHING, type Session } from "./session.ts";
 
 export type Source = Uint8Array | ReadableStream<Uint8Array>;
 
+/** A full master takes an upload that sends nothing for 30 s for a stalled one. */
+const JOIN_MS_MAX = 5000;
+
 /** Joins the pieces of a stream, since each frame has its cost. A piece is valid until the next. */
-async function* framed(reader: ReadableStreamDefaultReader<Uint8Array>, frameBytes: number) {
+export async function* framed(reader: ReadableStreamDefaultReader<Uint8Array>, frameBytes: number) {
   const frame = new Uint8Array(frameBytes);
-  let filled = 0;
+  let [filled, sentMs] = [0, Date.now()];
   for (let read = await reader.read(); !read.done; read = await reader.read()) {
     if (!(read.value instanceof Uint8Array))
       throw new EdgeError("INVALID_ARGUMENT", "The stream must give Uint8Arrays");
     for (let rest = read.value; rest.length > 0; ) {
       const some = rest.subarray(0, frameBytes - filled);
       frame.set(some, filled);
-      filled = (filled + some.length) % frameBytes;
+      filled += some.length;
       rest = rest.subarray(some.length);
-      if (filled === 0) yield frame;
+      if (filled < frameBytes && Date.now() - sentMs < JOIN_MS_MAX) continue;
+      yield frame.subarray(0, filled);
+      [filled, sentMs] = [0, Date.now()];
     }
   }
   yield frame.subarray(0, filled);
