@@ -84,9 +84,8 @@ describe("the guide", { skip: missingRuntime("miniflare") || !canRunMinio() }, (
       { mode: 0o755 },
     );
     assert.match(SITE_COMMANDS.at(-1) ?? "", /npx wrangler dev$/);
-    const said = await shell(
-      [...SITE_COMMANDS.slice(0, -1), "echo $NODE_EXTRA_CA_CERTS"].join("\n"),
-    );
+    const withoutNpm = "npm() { :; }; npx() { printenv NODE_EXTRA_CA_CERTS; }";
+    const said = await shell([withoutNpm, ...SITE_COMMANDS].join("\n"));
     process.env["NODE_EXTRA_CA_CERTS"] = said.split("\n").at(-1);
   });
   after(async () => {
