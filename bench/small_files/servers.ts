@@ -3,7 +3,7 @@
  * and SeaweedFS's. Each has a master and a worker of its own, or a local folder.
  * @module
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { openSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -115,6 +115,10 @@ export async function startVersitygw(folder: string): Promise<Rival> {
   };
 }
 
+/** Newer releases start further services on fixed ports, and older ones refuse their flags. */
+const seaweedfsHas = (flag: string) =>
+  String(spawnSync("weed", ["server", "-h"]).stderr).includes(`-${flag} `);
+
 /** One process for all its servers. It keeps files in volumes of its own, not as they are. */
 export async function startSeaweedfs(folder: string): Promise<Rival> {
   const home = join(folder, "seaweedfs");
@@ -143,7 +147,7 @@ export async function startSeaweedfs(folder: string): Promise<Rival> {
     "s3.port": s3,
     "s3.port.grpc": s3Grpc,
     "s3.port.iceberg": 0,
-    "s3.port.lance": 0,
+    ...(seaweedfsHas("s3.port.lance") ? { "s3.port.lance": 0 } : {}),
   };
   const flags = Object.entries(settings).map(([name, value]) => `-${name}=${value}`);
   /** Before a volume can take files, S3 answers with errors. */
