@@ -6,7 +6,8 @@
  * - `pooling`: they share shuffled epochs over 70 % and 150 % of their caches together.
  * - `persist`: one host, and then four, write files of 512 KiB until the bucket has them.
  *
- * `--hosts=N` (8), `--rate=MB` (8). With `--only=PART` or `--routes=A,B`, no result is stored.
+ * `--hosts=N` (8), `--rate=MB` (8), `--rounds=N` of the fan-out (3). With `--only=PART` or
+ * `--routes=A,B`, no result is stored.
  * Needs root, FUSE, iproute2, nftables, Go, a JDK and Maven.
  * @module
  */
@@ -26,7 +27,7 @@ import { ACCESS_KEY, S3Server, SECRET_KEY } from "../test/services/s3_servers.ts
 import { type Site, withCleanUp } from "./cold/systems.ts";
 import { type LinkedHost, Links, receivedBytes } from "./fleet/links.ts";
 import { serveReads } from "./fleet/reader.ts";
-import { numberFlag, printTable, saveResults, textFlag } from "./harness.ts";
+import { numberFlag, printTable, saveResults, tenths, textFlag } from "./harness.ts";
 
 const RATE = numberFlag("rate", 8) * 1e6;
 const MODEL_BYTES = 64 * MiB;
@@ -125,6 +126,19 @@ async function fanOut(running: Running): Promise<Row[]> {
   return rows;
 }
 
+/** Each row is that of the round with the median time, since the hosts compete for the CPU. */
+async function medianFanOut(bed: Bed): Promise<Row[]> {
+  const rounds: Row[][] = [];
+  while (rounds.length < numberFlag("rounds", 3))
+    rounds.push(await withFleet(bed, 1024 * MiB, fanOut));
+  return (rounds[0] ?? []).map(([name]) => {
+    const rows = rounds.flat().filter((row) => row[0] === name);
+    rows.sort((a, b) => Number(a[1]) - Number(b[1]));
+    console.log(`${name}: ${rows.map((row) => tenths(Number(row[1]))).join(", ")} s`);
+    return rows[rows.length >> 1] ?? [];
+  });
+}
+
 /** By the library, since the kernel would cache a mount's files, too. */
 async function pooling(running: Running, percent: number): Promise<Row[]> {
   const { data, hosts } = running;
@@ -183,7 +197,7 @@ async function runAll(defer: Site["defer"]): Promise<void> {
   const hosts: LinkedHost[] = [];
   while (hosts.length < numberFlag("hosts", 8)) hosts.push(await links.addHost(RATE));
   const bed = { store, hosts, data: new ColdData(server), master: await links.addHost(RATE) };
-  const rows = isSelected("only", "fan-out") ? await withFleet(bed, 1024 * MiB, fanOut) : [];
+  const rows = isSelected("only", "fan-out") ? await medianFanOut(bed) : [];
   for (const percent of isSelected("only", "pooling") ? [70, 150] : [])
     rows.push(...(await withFleet(bed, POOLED_CACHE_BYTES, (one) => pooling(one, percent))));
   const head = ["read", "seconds", "from the bucket", "network ÷ read"];

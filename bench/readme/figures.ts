@@ -109,7 +109,10 @@ ${byteHeadlines()}`;
 
 function core(): string {
   const { results, kernels } = resultOf("core");
-  const speeds = kernels.map(({ name, wasmGBps, jsGBps }) => [name, wasmGBps, jsGBps]);
+  // The other kernels work on a chunk's CRCs, so its size says nothing about them.
+  const speeds = kernels
+    .filter(({ name }) => /^(CRC-32C|scan|page CRCs|decode)/.test(name))
+    .map(({ name, wasmGBps, jsGBps }) => [name, wasmGBps, jsGBps]);
   const recovery = results.map(({ recoveryGBps }) => recoveryGBps.best);
   return tableOf(
     ["GB/s, best round", "`wasm`", "`js`"],

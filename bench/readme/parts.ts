@@ -11,13 +11,13 @@ const COLD_WORK = "--work=large,footers,tree";
 export const PARTS = {
   training: { minutes: 5, words: ["training"] },
   spark: { minutes: 3, words: ["spark", "--routes=rockpool,negative-cache,magic"] },
-  fleet: { minutes: 5, words: ["fleet", "--only=fan-out,pooling"] },
+  fleet: { minutes: 11, words: ["fleet", "--only=fan-out,pooling"] },
   cold: {
     minutes: 3,
     words: ["cold", "--systems=rockpool-mount,rclone-mount,direct", COLD_WORK],
   },
   alluxio: { minutes: 4, words: ["cold", "--systems=rockpool-java,alluxio-java", COLD_WORK] },
-  small_files: { minutes: 2, words: ["small_files"] },
+  small_files: { minutes: 3, words: ["small_files", "--warm-up=10"] },
   failover: { minutes: 1.5, words: ["gap", "--only=rockpool", "--trials=3", "--cap=5"] },
   alluxio_failover: { minutes: 4, words: ["gap", "--only=alluxio", "--trials=3", "--cap=16"] },
   edge: { minutes: 2, words: ["edge_site"] },

@@ -150,12 +150,13 @@ export async function startSeaweedfs(folder: string): Promise<Rival> {
     ...(seaweedfsHas("s3.port.lance") ? { "s3.port.lance": 0 } : {}),
   };
   const flags = Object.entries(settings).map(([name, value]) => `-${name}=${value}`);
-  /** Before a volume can take files, S3 answers with errors. */
-  const isUp = async () => {
-    if (!(await answers(s3)) || !(await answers(master))) return false;
-    const answer = await fetch(`http://127.0.0.1:${master}/dir/assign`);
+  const assigns = async () => {
+    const answer = await fetch(`http://127.0.0.1:${master}/dir/assign?collection=${BUCKET}`);
     return answer.ok && !(await answer.text()).includes('"error"');
   };
+  /** The first assignment makes the volumes, after which the master refuses writes for a while. */
+  const isUp = async () =>
+    (await answers(s3)) && (await answers(master)) && (await assigns()) && (await assigns());
   const server = await started(["weed", "server", ...flags], join(home, "server.log"), isUp);
   let mounted: ChildProcess | null = null;
   return {
