@@ -96,7 +96,7 @@ export class HdfsServers {
     const jars = fetchJars(join(JAVA, "hdfs.pom.xml"), "hdfs");
     // There are two bindings of a logging interface, and only one may remain.
     for (const name of readdirSync(jars))
-      if (/^(slf4j-log4j12|log4j-1\.2\.17)/.test(name)) rmSync(join(jars, name));
+      if (/^(slf4j-log4j12|log4j-1\.2\.17)/.test(name)) rmSync(join(jars, name), { force: true });
     const dir = mkdtempSync(join(tmpdir(), "hdfs-"));
     const ports = await freePorts(nameNodes * 2 + dataNodes * 3);
     const nodes = Array.from({ length: nameNodes }, (_, at) => ({
