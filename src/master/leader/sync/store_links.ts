@@ -1,7 +1,7 @@
 /**
  * Finds the native symbolic links of directory stores. The namespace shows them as their targets
- * and does not record them, so the store is asked each time. As with other metadata, its last answer
- * serves while it is unavailable. Other stores have none.
+ * and does not record them, so the store is asked each time. As with other metadata, its last
+ * answer serves while it is unavailable. Other stores have none.
  * @module
  */
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
