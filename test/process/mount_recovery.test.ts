@@ -30,9 +30,9 @@ def append_until_input(path):
     while not select.select([0], [], [], 0.002)[0]: write(f, b"%d\\n" % count); count += 1
     close(f)
     return count
-def read_until_input(path, stored):
-    f, g, count = open(path, O_RDONLY), open(stored, O_RDONLY), 0
-    while not select.select([0], [], [], 0)[0]:
+def read_until_input(f, g):
+    count = 0
+    while count == 0 or not select.select([0], [], [], 0)[0]:
         posix_fadvise(f, 0, 0, POSIX_FADV_DONTNEED)
         for at in range(0, fstat(g).st_size, 1 << 20): assert pread(f, 1 << 20, at) == pread(g, 1 << 20, at)
         count += 1
@@ -238,8 +238,8 @@ describe("a mount that recovers", { skip }, () => {
       const [run, path] = [program(t), `/${writeType}`];
       await mounted.files.writeFile(path, randomBytes(20_000_000), { writeType });
       const { ufsPath } = await mounted.files.getStatus(path);
-      await run.must(`stat('.${path}')`);
-      readers.push({ run, passes: run(`read_until_input('.${path}', '${ufsPath}')`) });
+      await run.must(`(f := open('.${path}', O_RDONLY)), (g := open('${ufsPath}', O_RDONLY))`);
+      readers.push({ run, passes: run("read_until_input(f, g)") });
     }
     for (const signal of [HANDOVER_SIGNAL, "SIGKILL"] as const) await replaceBy(signal);
     for (const { run, passes } of readers) {
