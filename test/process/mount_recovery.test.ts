@@ -32,7 +32,7 @@ def append_until_input(path):
     return count
 def read_until_input(f, g):
     count = 0
-    while count == 0 or not select.select([0], [], [], 0)[0]:
+    while not select.select([0], [], [], 0)[0]:
         posix_fadvise(f, 0, 0, POSIX_FADV_DONTNEED)
         for at in range(0, fstat(g).st_size, 1 << 20): assert pread(f, 1 << 20, at) == pread(g, 1 << 20, at)
         count += 1
