@@ -130,10 +130,13 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     await files.quotas.set(target, { filesMax: 1000 });
     const [{ bytes } = { bytes: -1 }] = (await files.quotas.at("/data")).quotas;
     await files.quotas.set(target, { bytesMax: bytes + 3 * MiB });
-    await cluster.until("df shows it", async () => {
-      const { bavail, bsize } = await statfs(folder);
-      return bavail * bsize === 3 * MiB;
-    });
+    const freeBytes = () => statfs(folder).then(({ bavail, bsize }) => bavail * bsize);
+    await cluster.until("df shows it", async () => (await freeBytes()) === 3 * MiB);
+    // The mount's own changes show at once.
+    await writeFile(at("one"), Buffer.alloc(2 * MiB));
+    assert.equal(await freeBytes(), MiB);
+    await rm(at("one"));
+    assert.equal(await freeBytes(), 3 * MiB);
     await writeFile(at("one"), Buffer.alloc(2 * MiB));
     // Node has no name for EDQUOT.
     await assert.rejects(writeFile(at("two"), Buffer.alloc(2 * MiB)), { errno: -122 });

@@ -116,6 +116,15 @@ const CHANGES: ReadonlySet<Operation["kind"]> = new Set([
   "setAttributes",
 ]);
 
+/** Requests that may change the used space. Only descriptors for writing are flushed. */
+const CHANGES_OF_SPACE: ReadonlySet<Operation["kind"]> = new Set([
+  "flush",
+  "fsync",
+  "unlink",
+  "rename",
+  "setAttributes",
+]);
+
 /** How far the kernel may read ahead; it takes the least of this and its own limit. */
 const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
 
@@ -233,6 +242,7 @@ export class MountedFiles {
       // The kernel says the same when the process of a mount is gone.
       if (this.#isClosed) throw new FuseError("ENOTCONN");
       const result = (await this.#answer(request)) ?? [];
+      if (CHANGES_OF_SPACE.has(operation.kind)) this.#space.noteChange();
       if (typeof result === "string")
         return { header: statusAnswer(unique, constants.errno[result]) };
       if (result instanceof Uint8Array) return { header: result };

@@ -1,6 +1,8 @@
 /**
  * The figures of `df`: those of the mounted directory's under store, or of the quota that leaves
  * the least space, if that is less. The cache limits only files that are never persisted.
+ *
+ * They are cached for some seconds, but a quota's figures show this mount's own changes at once.
  * @module
  */
 
@@ -18,6 +20,8 @@ export class Space {
   readonly #cluster: Cluster;
   readonly #path: string;
   #statistics: { readonly value: Promise<Statistics>; readonly askedMs: number } | null = null;
+  /** True until an answer has shown otherwise. */
+  #mayHaveQuota = true;
 
   constructor(cluster: Cluster, path: string) {
     this.#cluster = cluster;
@@ -38,6 +42,11 @@ export class Space {
     return this.#statistics.value;
   }
 
+  /** Call after a change of this mount that may have taken or freed space. */
+  noteChange(): void {
+    if (this.#mayHaveQuota) this.#statistics = null;
+  }
+
   async #withinQuotas(files: FileSystem, whole: Statistics): Promise<Statistics> {
     const { quotas } = await files.quotas.at(this.#path).catch((error: unknown) => {
       // Some users may not see the directory.
@@ -45,6 +54,7 @@ export class Space {
       throw error;
     });
     const ofFolders = quotas.filter((one) => one.path !== undefined);
+    this.#mayHaveQuota = ofFolders.length > 0;
     return ofFolders.reduce((least, { bytesMax, bytes }) => {
       const freeBytes = Math.max(0, (bytesMax ?? Infinity) - bytes);
       if (freeBytes >= least.freeBytes) return least;
