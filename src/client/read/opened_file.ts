@@ -30,6 +30,11 @@ export type ReadRange = {
   readonly signal?: AbortSignal;
 };
 
+type RangeAt = ReadRange & {
+  /** With the last byte. A worker ends its stream only when it has cached what it has fetched. */
+  readonly endsEarly?: boolean;
+};
+
 /** A checked range within the version that is read. */
 type Bounds = { readonly status: FileStatus; readonly start: number; readonly end: number };
 
@@ -179,9 +184,12 @@ export class OpenedFile {
     return into;
   }
 
-  /** @internal As `readAt`, in buffers of the pool, which the caller releases. */
+  /**
+   * @internal As `readAt`, in buffers of the pool, which the caller releases. It does not wait
+   * until the worker has cached a part of a file.
+   */
   async payloadsAt(startBytes: number, lengthBytes: number): Promise<Payload[]> {
-    const range = { startBytes, lengthBytes };
+    const range = { startBytes, lengthBytes, endsEarly: lengthBytes < this.lengthBytes };
     const chunks: Payload[] = [];
     try {
       await this.#readRange(this.#bounds(range), range, (chunk) => chunks.push(chunk));
@@ -201,20 +209,20 @@ export class OpenedFile {
   }
 
   /** @param take gets each chunk with its position in the range, and releases it */
-  #readRange(bounds: Bounds, range: ReadRange, take: (chunk: Payload, at: number) => void) {
+  #readRange(bounds: Bounds, range: RangeAt, take: (chunk: Payload, at: number) => void) {
     const { status, start, end } = bounds;
+    const isCached = status.blocks[Math.floor(start / status.blockSizeBytes)]?.locations.length;
+    // The file of a leased directory is one of many, so its reader does not wait either.
+    const endsEarly = status.isLeased === true || (range.endsEarly === true && !isCached);
     const read = async () => {
       let at = 0;
       for await (const chunk of this.#given(bounds, range, false)) {
         take(chunk, at);
         at += chunk.length;
-        // The file of a leased directory is one of many. Its reader does not wait until it is
-        // cached.
-        if (at === end - start && status.isLeased === true) break;
+        if (at === end - start && endsEarly) break;
       }
       invariant(at === Math.max(0, end - start), "a read gives all bytes of its range, or fails");
     };
-    const isCached = status.blocks[Math.floor(start / status.blockSizeBytes)]?.locations.length;
     // Reads that wait for a store must not take the slots of those that do not.
     return this.#context.readSlots.run(isCached ? null : status.mountId, read, range.signal);
   }

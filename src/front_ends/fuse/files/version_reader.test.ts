@@ -30,9 +30,11 @@ test("close() ends a stream that waits for the next read", async () => {
 
 test("a prefetched footer answers the first read, unless that begins before it or it has failed", async () => {
   const lengthBytes = 2 * SMALL_FILE_BYTES;
-  const readBy = async (readAt: () => Promise<Uint8Array>, restBytes: number) => {
-    const payloadsAt = async () => [Payload.of(Buffer.from("fetched"))];
-    const reader = new VersionReader({ lengthBytes, readAt, payloadsAt } as unknown as OpenedFile);
+  const readBy = async (footer: () => Promise<Uint8Array>, restBytes: number) => {
+    const payloadsAt = async (at: number) => [
+      Payload.of(at === lengthBytes - 6 ? await footer() : Buffer.from("fetched")),
+    ];
+    const reader = new VersionReader({ lengthBytes, payloadsAt } as unknown as OpenedFile);
     reader.prefetchFooter(6);
     return String(Buffer.concat(await reader.read(lengthBytes - restBytes, 3)));
   };

@@ -26,6 +26,13 @@ const STREAM_BYTES = BEHIND_BYTES + 4 * MiB;
 
 type Piece = { readonly startBytes: number; readonly payload: Payload; servedBytes: number };
 
+/** Takes over the references. */
+function copied(pieces: readonly Payload[]): Uint8Array {
+  const copy = copyOf(...pieces.map(({ bytes }) => bytes));
+  releaseAll(pieces);
+  return copy;
+}
+
 /** The bytes from a position on, as far as they have been asked for. */
 class Stream {
   readonly startBytes: number;
@@ -166,7 +173,7 @@ export class VersionReader {
   prefetchFooter(lengthBytes: number): void {
     if (lengthBytes === 0) return;
     const startBytes = Math.max(0, this.lengthBytes - lengthBytes);
-    const bytes = this.#file.readAt(startBytes, lengthBytes).catch(() => null);
+    const bytes = this.#file.payloadsAt(startBytes, lengthBytes).then(copied, () => null);
     this.#footer = { startBytes, bytes };
   }
 
