@@ -2,8 +2,8 @@
  * Proposes changes of the namespace on the leader.
  *
  * Each command is checked before it is proposed, which keeps invalid ones out of the journal, and
- * again in log order when it is applied. When the first check fails, a read barrier confirms that
- * this master still leads and is up to date before the client gets the error.
+ * again in log order when it is applied. When the first check or the work before it fails, a read
+ * barrier confirms that this master still leads and is up to date before the client gets the error.
  * @module
  */
 
@@ -132,11 +132,16 @@ export class Proposer {
     // A command that is bound to fail must not hold up those behind it.
     if (footprint !== null && this.#queue.isBlocked(footprint) && this.isValid(principal, wanted))
       await this.#queue.whenFree(footprint, call.held);
-    let command = (await prepare()) ?? wanted;
-    // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
-    for (let held = this.#heldAt(command); held !== null; held = this.#heldAt(command)) {
-      await held;
+    let command: Command;
+    try {
       command = (await prepare()) ?? wanted;
+      // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
+      for (let held = this.#heldAt(command); held !== null; held = this.#heldAt(command)) {
+        await held;
+        command = (await prepare()) ?? wanted;
+      }
+    } catch (error) {
+      return this.refuse(error);
     }
     try {
       if (call.isPipelined !== true) this.check(principal, command);
@@ -150,6 +155,15 @@ export class Proposer {
     requireWanted(call.givenUp);
     this.#refused.requireNone(call, wanted);
     return this.propose(principal, command, operationId, call.times, call.givenUp);
+  }
+
+  /**
+   * Rejects with the error of a change that was not proposed. That may rest on the old state of a
+   * deposed leader, so the client then gets UNAVAILABLE, and asks the new one.
+   */
+  async refuse(error: unknown): Promise<never> {
+    if (isRockpoolError(error) && error.status !== "UNAVAILABLE") await this.#journal.readBarrier();
+    throw error;
   }
 
   /** Whether a command passes `check` now. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   beginAppend,
   COMPLETE,
@@ -133,3 +134,16 @@ test("a file that others put in the place of an empty directory stays when that 
   for (const name of ["removed", "expired"])
     assert.equal(readFileSync(join(folder, name), "utf8"), "theirs");
 });
+
+for (const unmounts of [false, true])
+  test(`only a master that still leads refuses a tree for unknown files; unmounts: ${unmounts}`, async (t) => {
+    const { fileSystem, journal, put } = createMaster();
+    await fileSystem.createDirectory(root, at("/d"), { ...CREATE_DIRECTORY, isPersisted: true });
+    put("d/f", "of another leader, or external");
+    const remove = () =>
+      fileSystem.remove(root, at("/d"), { isRecursive: true, isAlluxioOnly: false, unmounts });
+    await rejects(remove(), "FAILED_PRECONDITION", /never listed/);
+    const deposed = new RockpoolError("UNAVAILABLE", "Another master leads");
+    t.mock.method(journal, "readBarrier", () => Promise.reject(deposed));
+    await rejects(remove(), "UNAVAILABLE", /Another master leads/);
+  });

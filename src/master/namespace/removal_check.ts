@@ -36,7 +36,7 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
       : { kind: "remove", path, isRecursive, isAlluxioOnly };
   if (unmounts && takesTree && !isUnchecked) {
     await loader.whenLoadedWithin(path);
-    await parts.unseen.checkNone(path);
+    await parts.unseen.checkNone(path).catch((error: unknown) => proposer.refuse(error));
   }
   if (unmounts && (await unmountWithin(parts, removal))) return;
   const [held, removed] = [new Latch(), new Latch()];
