@@ -38,6 +38,7 @@ export class SharedNemesis {
     const { nodes, random, plan, store } = parts;
     store.onFault = (kind) => this.#count(kind);
     store.onLateFence = (host) => this.#onLateFence(host);
+    store.onFence = (host) => this.#onFence(host);
     for (const node of nodes) {
       node.clockRate = 1 + random.between(-plan.clockDrift, plan.clockDrift);
       node.wallOffsetMs = random.between(0, 500);
@@ -305,6 +306,16 @@ export class SharedNemesis {
       if (this.#isOver || node.process === null) return;
       if (isPause) this.#pause(node, 2.5 * plan.sessionTimeoutMs);
       else this.#crash(node, "process", "processCrash");
+    });
+  }
+
+  /** A master pauses before it hears that its fence is made, while others lead and merge past it. */
+  #onFence(host: string): void {
+    const { nodes, random, scheduler, plan } = this.#parts;
+    const node = nodes.find(({ name }) => name === host);
+    if (node === undefined || !plan.faults.has("usurp") || !random.chance(0.1)) return;
+    scheduler.after(0.1, null, "unheard fence", () => {
+      if (!this.#isOver) this.#pause(node, 3 * plan.sessionTimeoutMs);
     });
   }
 

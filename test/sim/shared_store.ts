@@ -51,6 +51,8 @@ export class StoreWorld {
   onFault: (kind: string) => void = () => {};
   /** Called when a fence is delayed and its master will not learn the result. */
   onLateFence: (host: string) => void = () => {};
+  /** Called when a fence is about to be made in time. */
+  onFence: (host: string) => void = () => {};
   readonly #madeMs = new Map<string, number>();
   readonly #removedMs = new Map<string, number>();
 
@@ -88,6 +90,7 @@ export class StoreWorld {
       if (isFence) this.onLateFence(host);
       return this.#told("late", delayMs, lateMs);
     }
+    if (isFence) this.onFence(host);
     if (random.chance(traits.ambiguousChance))
       return this.#told(isChange && random.chance(0.6) ? "after" : "before", delayMs, 0);
     if (kind === "create" && this.isFull) return this.#told("full", delayMs, 0);
