@@ -11,7 +11,8 @@
  *   disk.
  * - A disk may lose or misplace a write and still report success, and its bits may rot.
  *
- * Every operation takes virtual time, and the process may die during it.
+ * Every operation takes virtual time, and the process may die during it. It then takes effect, if
+ * at all, before the power is cut and before another process gets the lock.
  * @module
  */
 import { RockpoolError } from "../../src/base/common/errors.ts";
@@ -125,6 +126,8 @@ export class Disk {
   readonly faults = soundDisk();
   readonly locks = new Map<string, Lane>();
   callCount = 0;
+  /** Counts the power cuts and the locks that were taken. */
+  epoch = 0;
   /** End of the last running operation. */
   busyUntilMs = 0;
   /** Called when a requested fault has occurred. */
@@ -153,6 +156,7 @@ export class Disk {
   /** Cuts the power. */
   losePower(): void {
     const { random } = this;
+    this.epoch += 1;
     // Each unsynced name is either the old or the new one.
     const touched = new Set([...this.names.keys(), ...this.durableNames.keys()]);
     const after = new Map<string, DiskFile>();
@@ -216,12 +220,12 @@ class ProcessDisk implements JournalFileSystem {
     // In a traced run, errors show the caller of the operation.
     const asked = disk.scheduler.onLine === null ? null : new Error(label);
     return new Promise((resolve, reject) => {
-      const latencyMs = disk.latencyMs();
+      const [latencyMs, epoch] = [disk.latencyMs(), disk.epoch];
       disk.busyUntilMs = Math.max(disk.busyUntilMs, disk.scheduler.nowMs + latencyMs);
       disk.scheduler.after(latencyMs, null, label, () => {
         // A dead process gets no result. Its operation may still have taken effect.
         if (!this.#lane.isAlive) {
-          if (this.#lane.host.isUp && disk.random.chance(0.5)) torn();
+          if (this.#lane.host.isUp && disk.random.chance(0.5) && disk.epoch === epoch) torn();
           return;
         }
         let outcome: { readonly value: T } | { readonly error: unknown };
@@ -302,6 +306,7 @@ class ProcessDisk implements JournalFileSystem {
       throw new RockpoolError("UNAVAILABLE", `${options.subject} is open`, options.remedy);
     if (holder !== undefined) options.onTakenOver(1);
     locks.set(path, this.#lane);
+    this.#disk.epoch += 1;
     return () => {
       if (locks.get(path) === this.#lane) locks.delete(path);
     };

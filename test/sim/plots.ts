@@ -306,10 +306,13 @@ export class Plots {
     const { scheduler, random } = this.#parts;
     const alone = new Set([node]);
     this.#cut(alone);
+    let pausedMs = -Infinity;
     for (let tries = 0; tries < 20; tries++) {
       await this.#sleep(20);
       if (this.#parts.isOver() || !node.isRunning) break;
-      if (scheduler.nowMs - node.disk.busyUntilMs < PROVEN_AFTER_MS) continue;
+      // The disk of a paused process is idle, too, but gets no proof.
+      if (node.process?.journalLane.isPaused === true) pausedMs = scheduler.nowMs;
+      if (scheduler.nowMs - Math.max(node.disk.busyUntilMs, pausedMs) < PROVEN_AFTER_MS) continue;
       this.#parts.rotTail(node);
       const how = random.chance(0.6) ? "power" : "process";
       this.#parts.crash(node, how, random.between(5, 60));
