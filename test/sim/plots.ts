@@ -351,6 +351,9 @@ export class Plots {
         for (const lane of lanes[how]) if (lane.isPaused) scheduler.resume(lane);
     }
     for (const lane of lanes[how]) if (lane.isPaused) scheduler.resume(lane);
+    // A leader that is only cut off must step down by itself.
+    const serves = () => leader.process === process && process.journal.isServing();
+    while (how === "cut" && serves() && !this.#parts.isOver()) await this.#sleep(50);
     this.#between(side, (inner, outer) => this.#network.clog(outer, inner, 0));
     this.#heal(side);
     await late;
