@@ -116,7 +116,7 @@ const CHANGES: ReadonlySet<Operation["kind"]> = new Set([
   "setAttributes",
 ]);
 
-/** Requests that may change the used space. Only descriptors for writing are flushed. */
+/** Requests that may change the used space. Since Linux 5.16, only writers are flushed. */
 const CHANGES_OF_SPACE: ReadonlySet<Operation["kind"]> = new Set([
   "flush",
   "fsync",
@@ -242,7 +242,6 @@ export class MountedFiles {
       // The kernel says the same when the process of a mount is gone.
       if (this.#isClosed) throw new FuseError("ENOTCONN");
       const result = (await this.#answer(request)) ?? [];
-      if (CHANGES_OF_SPACE.has(operation.kind)) this.#space.noteChange();
       if (typeof result === "string")
         return { header: statusAnswer(unique, constants.errno[result]) };
       if (result instanceof Uint8Array) return { header: result };
@@ -253,6 +252,8 @@ export class MountedFiles {
       if (!EXPECTED.has(code))
         this.#onEvent({ kind: "requestFailed", operation: operation.kind, error: cause ?? error });
       return { header: statusAnswer(unique, errno) };
+    } finally {
+      if (CHANGES_OF_SPACE.has(operation.kind)) this.#space.noteChange();
     }
   }
 

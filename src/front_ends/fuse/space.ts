@@ -2,7 +2,8 @@
  * The figures of `df`: those of the mounted directory's under store, or of the quota that leaves
  * the least space, if that is less. The cache limits only files that are never persisted.
  *
- * They are cached for some seconds, but a quota's figures show this mount's own changes at once.
+ * They are cached for some seconds. A quota is read again when this mount has closed, synced or
+ * removed a file; the stores, which may be slow to answer, are not asked for that.
  * @module
  */
 
@@ -19,7 +20,9 @@ const UNLIMITED_BYTES = 2 ** 50;
 export class Space {
   readonly #cluster: Cluster;
   readonly #path: string;
-  #statistics: { readonly value: Promise<Statistics>; readonly askedMs: number } | null = null;
+  #whole: { readonly value: Promise<Statistics>; readonly askedMs: number } | null = null;
+  /** `#whole` within the quotas. */
+  #statistics: Promise<Statistics> | null = null;
   /** True until an answer has shown otherwise. */
   #mayHaveQuota = true;
 
@@ -30,16 +33,18 @@ export class Space {
 
   statistics(identity: Identity): Promise<Statistics> {
     const nowMs = performance.now();
-    if (this.#statistics === null || nowMs - this.#statistics.askedMs > STATISTICS_MS) {
-      const value = this.#cluster.as(identity, async (files) =>
-        this.#withinQuotas(files, await this.#measure(files)),
-      );
-      value.catch(() => {
-        this.#statistics = null;
-      });
-      this.#statistics = { value, askedMs: nowMs };
+    if (this.#whole === null || nowMs - this.#whole.askedMs > STATISTICS_MS) {
+      const value = this.#cluster.as(identity, (files) => this.#measure(files));
+      this.#whole = { value, askedMs: nowMs };
+      this.#statistics = null;
     }
-    return this.#statistics.value;
+    this.#statistics ??= this.#whole.value
+      .then((whole) => this.#cluster.as(identity, (files) => this.#withinQuotas(files, whole)))
+      .catch((error: unknown) => {
+        this.#whole = null;
+        throw error;
+      });
+    return this.#statistics;
   }
 
   /** Call after a change of this mount that may have taken or freed space. */
