@@ -12,6 +12,7 @@
 import { invariant } from "../base/common/invariant.ts";
 import { PAGE_BYTES } from "../base/common/limits.ts";
 import { pageCountOf } from "../base/kernels/block_kernel.ts";
+import { copyOf } from "../base/kernels/copy_bytes.ts";
 import type { Arena } from "./arena.ts";
 
 // Node has it since 20.4. The bundler's `using` looks for this one otherwise.
@@ -79,6 +80,13 @@ export function lengthOfAll(pieces: readonly { readonly length: number }[]): num
 
 export function releaseAll(pieces: readonly Payload[]): void {
   for (const piece of pieces) piece.release();
+}
+
+/** The bytes of consecutive pieces, in memory outside the pool. Takes over the references. */
+export function copyAndRelease(pieces: readonly Payload[]): Buffer {
+  const copy = copyOf(...pieces.map(({ bytes }) => bytes));
+  releaseAll(pieces);
+  return copy;
 }
 
 /** A range of consecutive pieces. */

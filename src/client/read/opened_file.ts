@@ -6,9 +6,9 @@
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { copyBytes, copyOf } from "../../base/kernels/copy_bytes.ts";
+import { copyBytes } from "../../base/kernels/copy_bytes.ts";
 import { throwIfAborted } from "../../base/world/waiting.ts";
-import { type Payload, releaseAll } from "../../data_plane/payload.ts";
+import { copyAndRelease, type Payload, releaseAll } from "../../data_plane/payload.ts";
 import { checkedRange } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
@@ -202,10 +202,7 @@ export class OpenedFile {
 
   /** All bytes of a small file. */
   async readWhole(): Promise<Uint8Array> {
-    const chunks = await this.payloadsAt(0, this.lengthBytes);
-    const whole = copyOf(...chunks.map(({ bytes }) => bytes));
-    releaseAll(chunks);
-    return withCopyingSlice(whole);
+    return withCopyingSlice(copyAndRelease(await this.payloadsAt(0, this.lengthBytes)));
   }
 
   /** @param take gets each chunk with its position in the range, and releases it */

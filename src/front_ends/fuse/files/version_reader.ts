@@ -11,7 +11,7 @@ import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { copyOf } from "../../../base/kernels/copy_bytes.ts";
 import type { Chunks } from "../../../client/read/buffered_chunks.ts";
 import type { OpenedFile } from "../../../client/read/opened_file.ts";
-import { Payload, releaseAll, sliceAll } from "../../../data_plane/payload.ts";
+import { copyAndRelease, Payload, releaseAll, sliceAll } from "../../../data_plane/payload.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
 import { Scratch, type Spool } from "./scratch.ts";
@@ -25,13 +25,6 @@ const BEHIND_BYTES = 8 * MiB;
 const STREAM_BYTES = BEHIND_BYTES + 4 * MiB;
 
 type Piece = { readonly startBytes: number; readonly payload: Payload; servedBytes: number };
-
-/** Takes over the references. */
-function copied(pieces: readonly Payload[]): Uint8Array {
-  const copy = copyOf(...pieces.map(({ bytes }) => bytes));
-  releaseAll(pieces);
-  return copy;
-}
 
 /** The bytes from a position on, as far as they have been asked for. */
 class Stream {
@@ -173,7 +166,7 @@ export class VersionReader {
   prefetchFooter(lengthBytes: number): void {
     if (lengthBytes === 0) return;
     const startBytes = Math.max(0, this.lengthBytes - lengthBytes);
-    const bytes = this.#file.payloadsAt(startBytes, lengthBytes).then(copied, () => null);
+    const bytes = this.#file.payloadsAt(startBytes, lengthBytes).then(copyAndRelease, () => null);
     this.#footer = { startBytes, bytes };
   }
 
