@@ -46,7 +46,10 @@ const SHARE_KEYS = {
 export type Host = { readonly cores: number; readonly memoryBytes: number };
 export type PlaneSize = {
   readonly threadCount: number;
-  /** A number of threads that is set starts at once. */
+  /**
+   * A number of threads that is set starts at once. So do a worker's: a connection that waits for
+   * its thread can run into the client's dial timeout, and the worker then counts as silent.
+   */
   readonly isOnDemand: boolean;
   readonly budgetBytes: number;
 };
@@ -101,7 +104,7 @@ export function sizeOf(kind: string, configuration: Configuration, host = thisHo
     : 0;
   return {
     threadCount,
-    isOnDemand: givenCount === null,
+    isOnDemand: givenCount === null && kind !== "worker",
     budgetBytes: givenBytes ?? bytes + addedBytes,
   };
 }

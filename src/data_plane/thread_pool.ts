@@ -1,5 +1,5 @@
 /**
- * The data threads of a process. One runs from the start, and the others start on demand, since
+ * The data threads of a process. One runs from the start, and the others can start on demand, since
  * each takes memory.
  *
  * A connection stays on its thread, so a new one gets a thread without connections while there is

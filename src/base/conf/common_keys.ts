@@ -164,7 +164,7 @@ export const CommonKeys = {
   }),
   dataThreads: unsetKeySpec("rockpool.data.threads", integer({ min: 0, max: 64 }), {
     scope: "ALL",
-    doc: "Threads that move bytes in each worker, mount and S3 gateway. Unset: they start on demand, up to half of the cores, at most 16 and one for each 32 MiB of the budget, and none below 4 cores or 1 GiB. A master has one thread for its requests to buckets, unless this is 0",
+    doc: "Threads that move bytes in each worker, mount and S3 gateway. Unset: half of the cores, at most 16 and one for each 32 MiB of the budget, and none below 4 cores or 1 GiB; mounts and gateways start them on demand. A master has one thread for its requests to buckets, unless this is 0",
   }),
   bufferMemory: unsetKeySpec("rockpool.data.memory", BUFFER_MEMORY, {
     scope: "ALL",
