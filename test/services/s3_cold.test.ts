@@ -35,11 +35,6 @@ describe("cold reads", { skip: missing ?? false }, () => {
     );
     cluster = await LocalCluster.start({ masters: 1, workers: 2, definitions });
     reader = Reader.java(java.classpath, cluster.masters.join());
-    // A worker's first read loads the store's driver. On a busy machine its peer takes that pause
-    // for silence, and fetches pages that it does not own, which the owner then fetches again.
-    const warm = footers.fresh();
-    await reader.run(footers, warm);
-    assert.equal((await cluster.cli("fs", "free", warm)).exit, 0);
   });
   after(async () => {
     reader?.stop();
