@@ -18,6 +18,7 @@ import "../help.mjs";
 /** Older changes have no say in the choice. */
 const COMMITS_MAX = 100;
 const FAILURE_LINES = 100;
+const DIGEST_LINES = 4;
 
 function readHistory() {
   const git = (...words) => execFileSync("git", words, { encoding: "utf8", maxBuffer: 1 << 28 });
@@ -70,7 +71,15 @@ async function runStage(suites) {
   return results;
 }
 
-/** Failures are repeated at the very end, where they are found. */
+/** What has failed in a suite: its tests or seeds, or else its last lines. */
+function digestOf({ suite, output }) {
+  const lines = output.trimEnd().split("\n");
+  const named = lines.filter((line) => /FAILED|FAILS|TIMED OUT|^BROKEN|^ *not ok /.test(line));
+  const shown = (named.length > 0 ? named : lines).slice(-DIGEST_LINES);
+  return shown.map((line) => `${suite.name}: ${line.trim()}`).join("\n");
+}
+
+/** Failures are repeated at the end, where they are found. The last lines name all of them. */
 function printSummary(results) {
   console.log(results.map(verdictOf).join("\n"));
   const failures = results.filter(({ isPassed }) => !isPassed);
@@ -78,6 +87,7 @@ function printSummary(results) {
     const lines = output.split("\n").filter((line) => !/^\[[\d/]+\] ok /.test(line));
     console.log(`\n== failed: .ci/run ${suite.name}\n${lines.slice(-FAILURE_LINES).join("\n")}`);
   }
+  for (const failure of failures) console.log(digestOf(failure));
   const minutes = Math.round(process.uptime() / 60);
   const counts = `${results.length - failures.length} passed, ${failures.length} failed`;
   console.log(`\nSuites: ${counts}, in ${minutes} minutes`);
