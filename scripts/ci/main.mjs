@@ -18,7 +18,8 @@ import "../help.mjs";
 /** Older changes have no say in the choice. */
 const COMMITS_MAX = 100;
 const FAILURE_LINES = 100;
-const DIGEST_LINES = 4;
+/** The first that occurs counts, since the files of the last release may fail as listed. */
+const FAILURE_MARKS = [/^BROKEN: /, /^\[[\d/]+\] (FAILED|TIMED OUT) /, /^Seed \d+ FAILS/];
 
 function readHistory() {
   const git = (...words) => execFileSync("git", words, { encoding: "utf8", maxBuffer: 1 << 28 });
@@ -71,12 +72,12 @@ async function runStage(suites) {
   return results;
 }
 
-/** What has failed in a suite: its tests or seeds, or else its last lines. */
+/** What has failed in a suite, or else its last line. */
 function digestOf({ suite, output }) {
   const lines = output.trimEnd().split("\n");
-  const named = lines.filter((line) => /FAILED|FAILS|TIMED OUT|^BROKEN|^ *not ok /.test(line));
-  const shown = (named.length > 0 ? named : lines).slice(-DIGEST_LINES);
-  return shown.map((line) => `${suite.name}: ${line.trim()}`).join("\n");
+  const matches = FAILURE_MARKS.map((mark) => lines.filter((line) => mark.test(line)));
+  const shown = matches.find(({ length }) => length > 0) ?? lines.slice(-1);
+  return shown.map((line) => `${suite.name}: ${line}`).join("\n");
 }
 
 /** Failures are repeated at the end, where they are found. The last lines name all of them. */

@@ -55,7 +55,7 @@ export type PlaneSize = {
 };
 
 /** Within the limits of its container. */
-function thisHost(): Host {
+export function thisHost(): Host {
   return {
     cores: Math.min(availableParallelism(), cpuQuota()),
     memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),

@@ -3,13 +3,12 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { availableParallelism, totalmem } from "node:os";
 import { after, before, describe, test } from "node:test";
-import { defaultThreadCount } from "../../src/data_plane/sizing.ts";
+import { defaultThreadCount, thisHost } from "../../src/data_plane/sizing.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
-const COUNT_MAX = defaultThreadCount({ cores: availableParallelism(), memoryBytes: totalmem() });
+const COUNT_MAX = defaultThreadCount(thisHost());
 
 async function threadCountAt(origin: string): Promise<number> {
   const page = await (await fetch(`${origin}/metrics/prometheus/`)).text();
