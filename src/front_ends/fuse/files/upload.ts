@@ -161,10 +161,10 @@ export class Upload implements Bytes {
     return published ?? { ...status, isCompleted: true, lengthBytes };
   }
 
-  /** Removes the bytes, unless they are published. */
+  /** Removes the bytes, unless they are published. Also awaits a failed stream's own removal. */
   async discard(): Promise<void> {
     this.#isDiscarded = true;
     this.#piece.take()?.release();
-    if (this.#out.fate === "writing") await closed(this.#out.destroy());
+    if (this.#out.fate !== "complete") await closed(this.#out.destroy());
   }
 }
