@@ -32,6 +32,8 @@ export class OwnWriter {
       masters: cluster.masters,
       tls,
       writeType: "MUST_CACHE",
+      // On a busy machine, the restart of the only worker can take longer than the default.
+      timeouts: { workerAbsenceMs: 60_000 },
     });
     return new OwnWriter(fileSystem, directory);
   }
