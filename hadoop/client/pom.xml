@@ -6,7 +6,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>rockpool</groupId>
   <artifactId>alluxio-client</artifactId>
-  <version>0.7.0</version>
+  <version>0.8.0</version>
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <folder>${project.basedir}/target</folder>
