@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const NODE_MAJOR_MIN = 20;
+const NODE_MIN = "20.15";
 
 /** Runs a command. Ends this process if it fails. */
 function run(what, command, args) {
@@ -22,9 +22,8 @@ function run(what, command, args) {
 const modifiedMs = (path) => (existsSync(path) ? statSync(path).mtimeMs : 0);
 
 export function checkNode() {
-  const major = Number(process.versions.node.split(".")[0]);
-  if (major >= NODE_MAJOR_MIN) return;
-  console.error(`Node ${NODE_MAJOR_MIN} or newer is needed; this is ${process.versions.node}.`);
+  if (process.versions.node.localeCompare(NODE_MIN, "en", { numeric: true }) >= 0) return;
+  console.error(`Node ${NODE_MIN} or newer is needed; this is ${process.versions.node}.`);
   process.exit(1);
 }
 

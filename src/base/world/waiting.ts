@@ -6,9 +6,6 @@ import { messageOf, RockpoolError } from "../common/errors.ts";
 import { nodeTimers } from "./node_world.ts";
 import type { Timers } from "./ports.ts";
 
-// Node 20 has the symbol only from 20.4 on.
-(Symbol as { dispose?: symbol }).dispose ??= Symbol.for("Symbol.dispose");
-
 type Signal = AbortSignal | null | undefined;
 
 export type WaitOptions = {

@@ -3,7 +3,7 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import * as zlib from "node:zlib";
+import { crc32 } from "node:zlib";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
 import { S3Error } from "../errors.ts";
 import { type HashName, isHashName } from "./body_hashes.ts";
@@ -44,20 +44,6 @@ function crc(next: (bytes: Uint8Array, before: number) => number): () => Digest 
 }
 
 const crc32c = (bytes: Uint8Array, before: number) => dataPlane().kernel.crc32c(bytes, before);
-
-/** For the first releases of Node.js 20, which have no CRC-32. */
-function slowCrc32(bytes: Uint8Array, before: number): number {
-  let value = ~before;
-  for (const byte of bytes) {
-    value ^= byte;
-    for (let bit = 0; bit < 8; bit++) value = (value >>> 1) ^ (value & 1 ? 0xedb88320 : 0);
-  }
-  return ~value >>> 0;
-}
-
-const nodeCrc32 = (zlib as Partial<typeof zlib>).crc32;
-const crc32 = (bytes: Uint8Array, before: number) =>
-  nodeCrc32 === undefined ? slowCrc32(bytes, before) : nodeCrc32(bytes, before);
 
 const BOTH = ["COMPOSITE", "FULL_OBJECT"] as const;
 
