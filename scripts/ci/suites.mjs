@@ -138,7 +138,7 @@ export const ROTATION = [
   {
     name: "backups",
     seconds: 250,
-    files: below("test/process", "backup update"),
+    files: below("test/process", "backup"),
     watches: below("src", "master/backup/ master/model/ base/kv/"),
   },
   {

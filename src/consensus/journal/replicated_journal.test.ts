@@ -130,6 +130,25 @@ test("ReplicatedJournal applies known committed entries after a restart, without
   await cluster.stop();
 });
 
+test("a leader serves only after its opening command is applied, also with a member down", async () => {
+  const cluster = await Cluster.make(3);
+  const wordsAtGain: string[][] = [];
+  for (const node of cluster.nodes.slice(1)) {
+    const opening = { payload: encoder.encode("opening"), onApplied: () => {} };
+    const openingCommand = () => (node.machine.words().includes("opening") ? null : opening);
+    await cluster.start(node, undefined, undefined, { openingCommand });
+    node.journal?.onLeadership(({ kind }) => {
+      if (kind === "gained") wordsAtGain.push(node.machine.words());
+    });
+  }
+  await cluster.propose("first");
+  assert.deepEqual(wordsAtGain[0], ["opening"]);
+  await cluster.settled(["first"]);
+  for (const { machine } of cluster.running)
+    assert.deepEqual([...new Set(machine.words())], ["opening", "first"]);
+  await cluster.stop();
+});
+
 test("a standby lets small entries wait, but not many bytes, nor when it has no leader", async () => {
   const cluster = await Cluster.make(2);
   const world = nodeWorld();

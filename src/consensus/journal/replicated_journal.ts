@@ -38,6 +38,7 @@ import type {
   JournalStatus,
   JournalSystem,
   LeadershipEvent,
+  OpeningCommand,
   ProposalTimes,
   StateMachine,
 } from "./api/journal_system.ts";
@@ -57,6 +58,8 @@ const CACHE_BYTES_MAX = 16 * 1024 * 1024;
 const TRANSFER_TIMEOUT_MS = 1000;
 /** Six intervals fit into the time after which a leader's main thread counts as hung. */
 const TURN_INTERVAL_MS = 250;
+/** Pause before an opening command is proposed again. A leader refuses it during a transfer. */
+const OPENING_RETRY_MS = 100;
 /** A restart replays at most this many entries: some seconds of a busy master. */
 const CHECKPOINT_ENTRIES = 200_000;
 const CHECKPOINT_INTERVAL_MS = 600_000;
@@ -80,6 +83,11 @@ export type RaftJournalOptions<R> = {
    * code.
    */
   readonly onEvent: (event: JournalEvent) => void;
+  /**
+   * Asked when this master has won an election and applied all earlier entries. It serves only once
+   * the answer is null, and commits and applies each command that it gets before that.
+   */
+  readonly openingCommand?: () => OpeningCommand | null;
   readonly timings?: Partial<JournalTimings>;
   readonly replication?: Partial<ReplicationLimits>;
   readonly segmentBytes?: number;
@@ -102,6 +110,8 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
 
   #softState: SoftState = { role: "follower", term: 0, leader: null };
   #servingTerm: Term | null = null;
+  /** The term in which this master leads, while its opening commands are under way. */
+  #openingTerm: Term | null = null;
   #status: ThreadStatus = { self: null, lastIndex: 0, commitIndex: 0, members: [] };
   #listeners: ((event: LeadershipEvent) => void)[] = [];
   readonly #story: FailoverStory;
@@ -301,6 +311,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   #endLeadership(): void {
     const term = this.#servingTerm;
     this.#servingTerm = null;
+    this.#openingTerm = null;
     if (term !== null) {
       this.#story.lost();
       for (const listener of this.#listeners) listener({ kind: "lost", term });
@@ -310,7 +321,30 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     this.#reads.rejectAll(error);
   }
 
+  #open(term: Term): void {
+    const opening = this.#options.openingCommand?.() ?? null;
+    if (opening === null) {
+      this.#beginServing(term);
+      return;
+    }
+    this.#openingTerm = term;
+    const resume = () => {
+      if (this.#openingTerm === term) this.#open(term);
+    };
+    this.#proposals.add(opening.payload).then(
+      () => {
+        opening.onApplied();
+        resume();
+      },
+      () => {
+        if (this.#openingTerm === term) this.#options.world.timers.after(OPENING_RETRY_MS, resume);
+      },
+    );
+    this.#scheduleFlush();
+  }
+
   #beginServing(term: Term): void {
+    this.#openingTerm = null;
     this.#servingTerm = term;
     const tookMs = this.#story.gained(term);
     for (const listener of this.#listeners) listener({ kind: "gained", term, tookMs });
@@ -373,7 +407,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   }
 
   #flush(): void {
-    const term = this.#servingTerm;
+    const term = this.#servingTerm ?? this.#openingTerm;
     // Without a leadership nothing waits here: its end has rejected everything.
     if (term === null || this.#thread === null) return;
     const request = this.#proposals.isDue ? this.#proposals.takeQueued() : null;
@@ -395,7 +429,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     if (finished !== null) this.#thread?.post({ kind: "applied", index: finished, commandCount });
     const { role, term } = this.#softState;
     const hasTermBegun = role === "leader" && through.term === term;
-    if (hasTermBegun && this.#servingTerm === null) this.#beginServing(term);
+    if (hasTermBegun && this.#servingTerm === null && this.#openingTerm === null) this.#open(term);
   }
 
   /** A committed entry could not be applied. It must not be skipped, so this process ends. */

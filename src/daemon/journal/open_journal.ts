@@ -32,6 +32,7 @@ import { isUsed } from "../../consensus/ufs_journal/identity.ts";
 import type { ElectionEvent } from "../../consensus/zookeeper/leader_election.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";
+import { minimumRulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
 import { type DaemonContext, StartFailure } from "../daemon.ts";
 import { createElector } from "../zookeeper_masters.ts";
 import { isLocalHost } from "./format.ts";
@@ -149,12 +150,14 @@ export function openJournal(
 ): ReplicatedJournal<ApplyResult> {
   const { configuration, telemetry, world } = context;
   const log = telemetry.listen<JournalEvent>("journal", JOURNAL_LEVELS);
+  const logRules = telemetry.listen<RulesEvent>("rules");
   return new ReplicatedJournal<ApplyResult>({
     folder: configuration.get(MasterKeys.journalFolder),
     ...{ address, addresses, connect, world },
     bindHost: configuration.get(MasterKeys.journalBindHost),
     bindPort: configuration.get(MasterKeys.journalPort),
     stateMachine: state.stateMachine,
+    openingCommand: () => minimumRulesAdoption(state.view, logRules),
     timings: journalTimings(configuration),
     checkpointEntries: configuration.get(MasterKeys.checkpointPeriodEntries),
     onEvent: (event) => {

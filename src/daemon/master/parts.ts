@@ -345,9 +345,8 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
         reported.address,
         journal.status().members.filter(({ trouble }) => trouble !== "lost").length - 1,
       ),
-    onEvent: telemetry.listen<RulesEvent>("rules", { olderBuild: "error" }),
+    onEvent: telemetry.listen<RulesEvent>("rules"),
   });
-  reported.reports.onMaster((address, known) => rules.heardFrom(address, known));
   return {
     ...{ store, state, journal, namespace, blocks, persists, copies, control, loadJobs, rules },
     ...{ tokens, quotas, principals, groups, admin, condition, backups, restore, isServing },

@@ -21,6 +21,7 @@ import { createMaster, list, REMOVE, rejects } from "../leader/ufs_fixture.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
 import { STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idKey, TABLE } from "../model/row_keys.ts";
+import { MINIMUM_RULES } from "../model/rules.ts";
 import {
   at,
   CREATE_DIRECTORY,
@@ -32,7 +33,7 @@ import {
   ROOT_USER,
   until,
 } from "../namespace/master_fixture.ts";
-import { BackupWriter } from "./backup_file.ts";
+import { BackupWriter, verifyBackup } from "./backup_file.ts";
 import {
   backupOf,
   MemoryFile,
@@ -295,6 +296,29 @@ for (const weather of ["lostBefore", "lostAfterApply"] as const)
       assert.ok(isRockpoolError(outcome, "UNAVAILABLE"));
     }
   });
+
+test("a restore that began at level 0 is finished, and ends at the minimum level", async () => {
+  const before = usedReplica(25, folder);
+  const bytes = await smallBackup(before, 16);
+  const { digest, rowCount, entryCount } = await verifyBackup(
+    new MemoryFile(bytes),
+    async () => {},
+  );
+  const first = newCluster();
+  const command = { kind: "restoreBegin", digest, rowCount, entryCount } as const;
+  await first.journal.propose(
+    encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
+  );
+  const next = first.takeOver();
+  assert.equal(next.state.view.rules(), 0);
+  let rows: string[] = [];
+  await restorerOf(next, () => {
+    rows = namespaceRows(next.state);
+  }).restore(new MemoryFile(bytes));
+  assert.deepEqual(rows, restoredRows(before.state));
+  assert.equal(next.state.view.rules(), MINIMUM_RULES);
+  await next.fileSystem.createFile(call, at("/x"), CREATE_FILE);
+});
 
 test("rows of an empty cluster are not mixed with those of the backup", async () => {
   const before = usedReplica(20, folder);

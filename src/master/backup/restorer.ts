@@ -23,13 +23,12 @@ import type { ApplyResult } from "../commands/apply.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { restoreText } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { unfinishedChanges } from "../commands/unfinished_changes.ts";
 import { Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
 import type { Command } from "../model/command.ts";
 import { isUnfinishedRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idOfKey, TABLE } from "../model/row_keys.ts";
-import { RULES, SINCE } from "../model/rules.ts";
+import { MINIMUM_RULES, RULES } from "../model/rules.ts";
 import {
   BackupReader,
   type BackupSource,
@@ -45,7 +44,7 @@ import { firstNewId } from "./first_new_id.ts";
 import { stateDigest } from "./state_digest.ts";
 import { unlisted } from "./unlisted_directories.ts";
 
-/** Outcomes or ids in one entry, which has a limited size. */
+/** Ids in one entry, which has a limited size. */
 const PAGE = 1000;
 /** Files removed by one entry; with the longest paths they take half of its maximum size. */
 const PATHS = 128;
@@ -247,24 +246,17 @@ export class Restorer {
   async #end(nextContainerId: number, unfinished: readonly InodeId[]): Promise<number> {
     const { view } = this.#state;
     const ended = await endedTimes(this.#state, this.#world);
-    const commands: Command[] = [];
-    if (view.rules() >= SINCE.atomicRestore) {
-      commands.push({ kind: "endRestore", nextContainerId, refusal: REFUSAL });
-    } else {
-      // The first release began this restore.
-      commands.push({ kind: "restoreEnd", nextContainerId });
-      for (const outcomes of pagesOf(unfinishedChanges(view, REFUSAL)))
-        commands.push({ kind: "intentsDone", outcomes });
-    }
+    const commands: Command[] = [{ kind: "endRestore", nextContainerId, refusal: REFUSAL }];
+    // The level cannot change during a restore, which an earlier release may have begun.
+    if (view.rules() < MINIMUM_RULES) commands.push({ kind: "adoptRules", rules: MINIMUM_RULES });
     for (const ids of pagesOf(ended))
       commands.push({ kind: "setAttribute", ids, ...NO_ATTRIBUTES, ttlMs: -1 });
     const written = unfinished.flatMap((id) => {
       const path = view.pathOf(id);
       return path === null ? [] : { id, path };
     });
-    if (view.rules() >= SINCE.abandonedFiles)
-      for (const gone of pagesOf(written, PATHS))
-        commands.push({ kind: "removeAbandoned", ended: gone });
+    for (const gone of pagesOf(written, PATHS))
+      commands.push({ kind: "removeAbandoned", ended: gone });
     await Promise.all(commands.map((command) => this.#proposer.propose(SYSTEM, command)));
     return ended.length;
   }

@@ -10,11 +10,10 @@ import type { Call } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { revisionOf } from "../model/edits/revisions.ts";
 import type { Inode } from "../model/inode.ts";
-import type { NamespaceView } from "../model/inode_tree.ts";
 import { openFilesOn } from "../model/lease.ts";
 import { checkTraversal } from "../model/permissions.ts";
 import { shownAt } from "../model/posix/symbolic_links.ts";
-import { reserves, SINCE } from "../model/rules.ts";
+import { reserves } from "../model/rules.ts";
 import type { CheckContext } from "./context.ts";
 
 function isSame(left: Uint8Array | undefined, right: Uint8Array): boolean {
@@ -56,8 +55,8 @@ export function checkUnchanged(
 }
 
 /** Makes a change depend on what the client has seen, if it says so. */
-export function ifUnchanged(view: NamespaceView, { seen }: Call, change: Command): Command {
-  if (seen === undefined || view.rules() < SINCE.conditionalChanges) return change;
+export function ifUnchanged({ seen }: Call, change: Command): Command {
+  if (seen === undefined) return change;
   switch (change.kind) {
     case "remove":
     case "rename":

@@ -13,7 +13,6 @@
 
 import { messageOf } from "../../base/common/errors.ts";
 import { type BlockId, CONTAINER_ID_MAX, containerIdOf } from "../../base/common/ids.ts";
-import { SINCE } from "../model/rules.ts";
 import type { LeaderParts } from "./leader_parts.ts";
 import { SYSTEM } from "./proposer.ts";
 
@@ -55,7 +54,7 @@ export class ForgottenIds {
   #begin(): void {
     this.#hasLed = true;
     const { view } = this.#parts.state;
-    if (view.restoring() !== null || !view.isInitialized() || view.rules() < SINCE.idGaps) return;
+    if (view.restoring() !== null || !view.isInitialized()) return;
     const next = view.ids().nextContainerId;
     const count = this.#countAfter(view.state().lastTimeMs, next);
     if (count > 0 && next + count <= CONTAINER_ID_MAX) void this.#skipTo(next + count);
@@ -88,7 +87,7 @@ export class ForgottenIds {
     const newestId = Number(containerIdOf(newest));
     const nextContainerId = newestId + GAP;
     if (this.#isSkipping || newestId < view.ids().nextContainerId) return;
-    if (view.rules() < SINCE.idGaps || nextContainerId > CONTAINER_ID_MAX) return;
+    if (nextContainerId > CONTAINER_ID_MAX) return;
     this.#isSkipping = true;
     void this.#skipTo(nextContainerId).then((isDone) => {
       this.#isSkipping = false;

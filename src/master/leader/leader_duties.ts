@@ -13,7 +13,7 @@ import { ROOT_PATH } from "../../base/common/path.ts";
 import { SingleFlight } from "../../base/world/concurrency.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
 import type { MountRow } from "../model/inode.ts";
-import { RULES, SINCE } from "../model/rules.ts";
+import { RULES } from "../model/rules.ts";
 import type { LeaderParts } from "./leader_parts.ts";
 import { storeIfUsable } from "./mounts/mounted_stores.ts";
 import { SYSTEM } from "./proposer.ts";
@@ -122,13 +122,8 @@ export class LeaderDuties {
   }
 
   #isRootOutdated(): boolean {
-    const { state, options } = this.#parts;
-    const wanted = options.isRootUfsReadOnly;
-    return (
-      wanted !== null &&
-      wanted !== this.#root().isReadOnly &&
-      state.view.rules() >= SINCE.readOnlyRoot
-    );
+    const wanted = this.#parts.options.isRootUfsReadOnly;
+    return wanted !== null && wanted !== this.#root().isReadOnly;
   }
 
   /** Journals whether the root is read-only; concurrent calls share one attempt. */

@@ -25,7 +25,6 @@ import { type Command, encodeEntry } from "../model/command.ts";
 import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { steadyMsOf } from "../model/journal_time.ts";
-import { SINCE } from "../model/rules.ts";
 import { EntryTimes } from "./entry_times.ts";
 import { failAsLeader } from "./leader_error.ts";
 import { QuotaChecks } from "./quotas/quota_checks.ts";
@@ -244,8 +243,7 @@ export class Proposer {
       timeMs,
       operationId,
       principal: { user, groups, isSuperuser },
-      // Before that, no session exists, and other masters cannot decode a guard.
-      guard: this.#state.view.rules() >= SINCE.leases ? principal.guard : undefined,
+      guard: principal.guard,
       command,
     });
     if (payload.length > ENTRY_BYTES_MAX)

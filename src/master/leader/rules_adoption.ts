@@ -1,24 +1,45 @@
 /**
- * Adopts the newest rules as soon as all masters know them (rules.ts).
+ * Raises the feature level of the cluster (rules.ts).
  *
- * Checks every second while this master leads. It also waits for masters that are down, since with
- * an old build they could not read later entries. Ends a master that is downgraded after that.
+ * A leader adopts the minimum level before it serves, whichever masters are up: all builds that may
+ * run beside this one know it, and any other exits at that entry without applying it. It adopts the
+ * newest level once all masters know it, and checks that every second. It also waits for masters
+ * that are down, since with the previous release they could not read later entries.
  * @module
  */
 import { messageOf } from "../../base/common/errors.ts";
 import type { Timer, Timers } from "../../base/world/ports.ts";
+import type { OpeningCommand } from "../../consensus/journal/api/journal_system.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { RULES } from "../model/rules.ts";
+import { encodeEntry } from "../model/command.ts";
+import type { NamespaceView } from "../model/inode_tree.ts";
+import { MINIMUM_RULES, RULES } from "../model/rules.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
 const LOOK_MS = 1000;
-const OLDER_BUILD_REMEDY =
-  "The cluster cannot go back any more, and that master's metadata may differ by now. Before it starts with the new build, run `bin/rockpool journal format` there; with a shared journal, move its metastore folder away instead";
 
 export type RulesEvent =
   | { readonly kind: "rulesAdopted"; readonly rules: number }
-  | { readonly kind: "rulesNotAdopted"; readonly message: string }
-  | { readonly kind: "olderBuild"; readonly address: string; readonly remedy: string };
+  | { readonly kind: "rulesNotAdopted"; readonly message: string };
+
+/** Without one, no call is served. A cluster gets its level when it is initialized or restored. */
+const hasNamespace = (view: NamespaceView) => view.restoring() === null && view.isInitialized();
+
+/** The entry that a new leader must apply before its first call; null if it needs none. */
+export function minimumRulesAdoption(
+  view: NamespaceView,
+  onEvent: (event: RulesEvent) => void,
+): OpeningCommand | null {
+  const rules = MINIMUM_RULES;
+  if (!hasNamespace(view) || view.rules() >= rules) return null;
+  const payload = encodeEntry({
+    timeMs: view.state().lastTimeMs,
+    operationId: null,
+    principal: SYSTEM,
+    command: { kind: "adoptRules", rules },
+  });
+  return { payload, onApplied: () => onEvent({ kind: "rulesAdopted", rules }) };
+}
 
 export type RulesAdoptionParts = {
   readonly state: Pick<MasterState, "view">;
@@ -47,21 +68,9 @@ export class RulesAdoption {
     this.#timer = null;
   }
 
-  /**
-   * Repeats the rules in force for a master that does not know them, which ends at that entry. The
-   * first release does not read their row, and would apply entries by its own rules.
-   */
-  heardFrom(address: string, knownRules: number): void {
-    const { state, onEvent } = this.#parts;
-    const rules = state.view.rules();
-    if (knownRules >= rules) return;
-    onEvent({ kind: "olderBuild", address, remedy: OLDER_BUILD_REMEDY });
-    void this.#adopt(rules);
-  }
-
   #look(): void {
     const { state, timers, doAllKnow } = this.#parts;
-    const isNamespace = state.view.restoring() === null && state.view.isInitialized();
+    const isNamespace = hasNamespace(state.view);
     if (isNamespace && state.view.rules() >= RULES) return;
     this.#timer = timers.after(LOOK_MS, () => this.#look());
     if (isNamespace && doAllKnow(RULES)) void this.#adopt(RULES);

@@ -213,11 +213,9 @@ test("a TTL that rules 0 gave to a directory without times begins with rules 11"
     world.pass(ms);
     await until(() => world.timerCount > 0);
   };
-  checker.start();
-  await look();
-  assert.deepEqual(asked, []);
   replica.waitMs(world.clock.wallMs());
   replica.run({ kind: "adoptRules", rules: 11 });
+  checker.start();
   await look();
   await look();
   assert.deepEqual(asked, ["setAttribute"]);

@@ -28,7 +28,6 @@ import { setsTimeBack } from "../model/journal_time.ts";
 import { descendants, type Listed } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { handoversFor } from "../model/posix/hard_links.ts";
-import { SINCE } from "../model/rules.ts";
 import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
 import { unevictableWithin } from "./durability/object_metadata.ts";
 import { pendingPersists } from "./durability/pending_persists.ts";
@@ -192,7 +191,7 @@ export class TtlChecker {
   async #noteSetBack(): Promise<void> {
     const { state, proposer, world } = this.#parts;
     const { view } = state;
-    if (view.rules() < SINCE.timeSetBack || view.restoring() !== null) return;
+    if (view.restoring() !== null) return;
     if (!setsTimeBack(view.state().lastTimeMs, clusterMs(world.clock))) return;
     await proposer.propose(SYSTEM, { kind: "noteTime" });
   }
@@ -234,7 +233,7 @@ export class TtlChecker {
 
   /**
    * Gives inodes a time of creation that were loaded without one, so that their time to live begins
-   * now. Rules before 2 cannot; then it does not end.
+   * now.
    */
   async #date(ends: readonly TtlEnd[]): Promise<void> {
     const { state, proposer } = this.#parts;
@@ -242,7 +241,7 @@ export class TtlChecker {
     const ids = ends.flatMap(({ id }) =>
       view.inode(id)?.createdMs === 0 && view.pathOf(id) !== null ? [id] : [],
     );
-    if (ids.length > 0 && view.rules() >= SINCE.knownCreationTimes)
+    if (ids.length > 0)
       await proposer.propose(SYSTEM, { kind: "setAttribute", ids, ...NO_ATTRIBUTES });
   }
 

@@ -6,7 +6,7 @@ import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import type { Path } from "../../base/common/path.ts";
 import { type Command, decodeEntry, encodeEntry, type JournalEntry } from "./command.ts";
 import { minimumRules } from "./command_rules.ts";
-import { RULES } from "./rules.ts";
+import { MINIMUM_RULES, RULES } from "./rules.ts";
 
 const FIXTURE = "test/fixtures/commands-v1.bin";
 const TTL_FIXTURE = "test/fixtures/commands-ttl-v1.bin";
@@ -464,12 +464,9 @@ test("entries with another version, missing bytes or extra bytes are refused", (
   }
 });
 
-/** The highest command tag that every build with these rules can decode. */
-const LAST_TAGS = [
-  { rules: 0, tag: 32 },
-  { rules: 11, tag: 55 },
-];
-const RELEASED_RULES = 11;
+/** The tags that every build with `MINIMUM_RULES` can decode. */
+const isReleasedTag = (tag: number) =>
+  tag <= 58 || (tag >= 60 && tag <= 72) || [80, 81, 82, 88, 89, 90, 91, 96, 97].includes(tag);
 
 test("each command waits for the first rules under which all masters can decode it", () => {
   const principal = { user: "", groups: [], isSuperuser: false };
@@ -478,12 +475,7 @@ test("each command waits for the first rules under which all masters can decode 
   const tagOffset = encoded({ kind: "adoptRules", rules: 0 }).length - 2;
   for (const { command } of ENTRIES) {
     const rules = minimumRules(command);
-    const first = LAST_TAGS.find(({ tag }) => Number(encoded(command)[tagOffset]) <= tag)?.rules;
-    if (command.kind === "adoptRules") assert.equal(rules, 0);
-    else if (first === undefined) assert.ok(rules > RELEASED_RULES && rules <= RULES, command.kind);
-    else if ("ttlAction" in command) {
-      assert.equal(minimumRules({ ...command, ttlAction: "FREE" }), first, command.kind);
-      assert.equal(minimumRules({ ...command, ttlAction: "DELETE_ALLUXIO" }), Math.max(first, 11));
-    } else assert.equal(rules, first, command.kind);
+    if (isReleasedTag(Number(encoded(command)[tagOffset]))) assert.equal(rules, 0, command.kind);
+    else assert.ok(rules > MINIMUM_RULES && rules <= RULES, command.kind);
   }
 });

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
 import { decodeEntry, encodeEntry } from "./command.ts";
-import { minimumRules } from "./command_rules.ts";
 import { stateRow } from "./inode.ts";
 import { lastOf } from "./inode_tree.ts";
 import { earliestAfterCreation, steadyMsOf } from "./journal_time.ts";
@@ -49,5 +48,4 @@ test("the formats of a time that was set back", () => {
   const entry = { timeMs: 1, operationId: null, principal, command: { kind: "noteTime" } } as const;
   assert.equal(hex(encodeEntry(entry)), "01010000000161");
   assert.deepEqual(decodeEntry(encodeEntry(entry)), entry);
-  assert.equal(minimumRules(entry.command), 15);
 });

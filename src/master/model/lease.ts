@@ -24,7 +24,6 @@ import { inodeId, path } from "./command.ts";
 import type { FileInode, Inode } from "./inode.ts";
 import type { NamespaceView } from "./inode_tree.ts";
 import { idKey } from "./row_keys.ts";
-import { SINCE } from "./rules.ts";
 import { holder, placement, writeType } from "./write_commands.ts";
 
 export const LEASES = 0x11;
@@ -50,8 +49,6 @@ export type Lease = ReturnType<typeof leaseRow.decode>;
 
 /** A file under a valid lease, and the path that it has or will get. */
 export type OpenFile = { readonly lease: Lease; readonly file: FileInode; readonly path: Path };
-
-export const hasLeases = (view: NamespaceView): boolean => view.rules() >= SINCE.leases;
 
 /** The lease may be revoked. */
 export function leaseOf(view: NamespaceView, fileId: InodeId): Lease | null {

@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RockpoolError } from "../../base/common/errors.ts";
-import type { InodeId } from "../../base/common/ids.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { Proposer } from "../leader/proposer.ts";
-import { RulesAdoption, type RulesEvent } from "../leader/rules_adoption.ts";
+import { minimumRulesAdoption, RulesAdoption, type RulesEvent } from "../leader/rules_adoption.ts";
 import { COMPLETE, createMaster } from "../leader/ufs_fixture.ts";
-import { at, CREATE_FILE, ROOT_USER, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, until } from "../namespace/master_fixture.ts";
 import { ConfigReports, revisionOfRules } from "../services/config_reports.ts";
-import type { Command } from "./command.ts";
+import { decodeEntry } from "./command.ts";
 import { lastOf } from "./inode_tree.ts";
-import { RULES } from "./rules.ts";
+import { MINIMUM_RULES, RULES } from "./rules.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -74,38 +73,19 @@ test("the root's mount and the action of an ended FREE change only under rules 1
   ]);
 });
 
-test("old rules allow only commands that the first release can read", async () => {
-  const released = new Replica();
-  released.run(INITIALIZE);
-  const { journal, world } = createMaster();
-  const proposer = new Proposer(journal, released.state, world.clock);
-  const refused = (command: Command) =>
-    assert.throws(
-      () => proposer.propose(ROOT_USER, command),
-      (error: RockpoolError) => error.status === "FAILED_PRECONDITION",
-    );
-  refused({ kind: "settleRefusals", ids: [1], isRetried: false });
-  refused({ kind: "removeUnchecked", path: at("/a") });
-  refused({ kind: "persistLater", fileId: 1n as InodeId, fromMs: 1, isDue: false });
-  const change = { kind: "newBlock", path: at("/a") } as const;
-  refused({ kind: "byWriter", fileId: 1n as InodeId, change });
-  refused({ kind: "removeAbandoned", ended: [{ id: 1n as InodeId, path: at("/a") }] });
-  refused({ kind: "skipIds", nextContainerId: 9 });
-  refused({ kind: "endRestore", nextContainerId: 9, refusal: "" });
-  const seen = { path: at("/a"), id: 1n as InodeId, xattr: {} };
-  const removal = {
-    kind: "remove",
-    path: at("/a"),
-    isRecursive: false,
-    isAlluxioOnly: false,
-  } as const;
-  refused({ kind: "ifUnchanged", seen, change: removal });
-  refused({ kind: "removeTokens", hashes: [new Uint8Array(32)] });
-  refused({ kind: "setFolderQuota", path: at("/a"), bytes: { max: 1 }, files: null });
-  refused({ kind: "setUserQuota", user: "ann", bytes: { max: 1 }, files: null });
-  const completion = { path: at("/a"), ...COMPLETE };
-  refused({ kind: "renameToPersist", path: at("/a"), dstPath: at("/b"), isOverwrite: true });
-  refused({ kind: "finishFile", fileId: 1n as InodeId, completion, lastBlock: null, place: null });
+test("a leader adopts the minimum level first, and only in a namespace that lacks it", () => {
+  const replica = new Replica();
+  const { view } = replica.state;
+  const events: RulesEvent[] = [];
+  const opening = () => minimumRulesAdoption(view, (event) => events.push(event));
+  assert.equal(opening(), null);
+  replica.run(INITIALIZE);
+  const { payload, onApplied } = opening() ?? assert.fail("level 0 is too low");
+  replica.run(decodeEntry(payload).command);
+  onApplied();
+  assert.equal(view.rules(), MINIMUM_RULES);
+  assert.deepEqual(events, [{ kind: "rulesAdopted", rules: MINIMUM_RULES }]);
+  assert.equal(opening(), null);
 });
 
 test("new rules are adopted once every other master reports that it knows them", async () => {

@@ -4,8 +4,8 @@
  * Every master must compute the same rows from the same entries, also when it replays old ones, and
  * while two builds run side by side during an update. So a change of what an entry does gets a new
  * rules number, the feature level, and `view.rules()` tells which applies at that position in the
- * log. {@link SINCE} names the changes, and command_rules.ts has the level of each command. Release
- * 0.1.0 has level 0, and no release had 1 to 10.
+ * log. {@link SINCE} names the changes, and command_rules.ts has the level of each new command.
+ * Levels 1 to 10 were never released.
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
@@ -23,6 +23,12 @@ import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 
 /** The newest rules that this build knows. */
 export const RULES = 16;
+
+/**
+ * The level of the oldest build that may run beside this one. A leader adopts it before it serves,
+ * so lower levels matter only to the replay of old entries.
+ */
+export const MINIMUM_RULES = 16;
 
 /** The level from which each rule applies. A released entry never changes. */
 export const SINCE = {

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
-import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
-import { createMaster, newFolder, rejects, root, WatchedUfs } from "../leader/ufs_fixture.ts";
+import { createMaster, rejects, root } from "../leader/ufs_fixture.ts";
 import type { XattrChange } from "../model/api.ts";
 import {
   ALICE,
@@ -10,7 +9,6 @@ import {
   CREATE_DIRECTORY,
   CREATE_FILE,
   callBy,
-  createMasterFixture,
   NO_CHANGE,
   STATUS,
 } from "./master_fixture.ts";
@@ -58,28 +56,6 @@ test("missing parents are writable for their owner only, whatever the mode of th
   await fileSystem.createDirectory(root, at("/a/b/c"), { ...CREATE_DIRECTORY, mode: 0o777 });
   await fileSystem.createFile(root, at("/f/g/h"), { ...CREATE_FILE, mode: 0o666 });
   assert.deepEqual(await modes("/a", "/a/b", "/a/b/c", "/f/g"), [0o755, 0o755, 0o777, 0o755]);
-});
-
-test("the journal gets only commands that masters of the previous release know", async () => {
-  const before = new Replica();
-  const rootUfsUri = newFolder();
-  before.run({ ...INITIALIZE, rootUfsUri });
-  const { fileSystem } = createMasterFixture({
-    ufs: new WatchedUfs(rootUfsUri),
-    rootUfsUri,
-    store: before.store,
-  });
-  await fileSystem.createDirectory(root, at("/a/b"), CREATE_DIRECTORY);
-  const refused = [
-    { ttlMs: 1, ttlAction: "DELETE_ALLUXIO" },
-    { xattr: { strategy: "TRUNCATE", xattr: { a: value() } } },
-  ] as const;
-  for (const change of refused)
-    await rejects(
-      fileSystem.setAttribute(root, at("/a"), { ...NO_CHANGE, ...change }),
-      "FAILED_PRECONDITION",
-      /once all masters run the same version/,
-    );
 });
 
 test("a pin to media counts for all files below, also new ones, until the next pin", async () => {

@@ -22,7 +22,6 @@ import { type Listed, subtree } from "../model/listing.ts";
 import { checkAccessTo, EXECUTE, READ } from "../model/permissions.ts";
 import { primaryOf, siblingsOf } from "../model/posix/hard_links.ts";
 import { isHeld } from "../model/replication_index.ts";
-import { SINCE } from "../model/rules.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 /** Its walk throws where the caller may not list, since a partial result would be wrong. */
@@ -104,7 +103,7 @@ export async function persistAt(
   await begin();
   await loader.ensureLoaded(path, freshnessFor(call));
   const target = targetOf(view.walk(path));
-  if (target?.kind === "file" && waitMs > 0 && view.rules() >= SINCE.delayedPersists) {
+  if (target?.kind === "file" && waitMs > 0) {
     await journal.readBarrier();
     proposer.check(call.principal, command);
     await waits.begin(target.id, waitMs);

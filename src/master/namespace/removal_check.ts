@@ -20,7 +20,6 @@ import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { descendants } from "../model/listing.ts";
 import { checkAccessTo, checkSticky, EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
-import { SINCE } from "../model/rules.ts";
 
 type Removal = { readonly call: Call; readonly path: Path; readonly options: RemoveOptions };
 
@@ -31,7 +30,7 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
   const { unmounts = false, isUnchecked = false, isRecursive, isAlluxioOnly } = removal.options;
   const takesTree = isRecursive && !isAlluxioOnly;
   const command: Command =
-    takesTree && isUnchecked && state.view.rules() >= SINCE.uncheckedRemovals
+    takesTree && isUnchecked
       ? { kind: "removeUnchecked", path }
       : { kind: "remove", path, isRecursive, isAlluxioOnly };
   if (unmounts && takesTree && !isUnchecked) {

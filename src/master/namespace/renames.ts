@@ -13,7 +13,6 @@ import type { Call, RenameOptions } from "../model/api.ts";
 import { type Inode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { type Listed, subtree } from "../model/listing.ts";
-import { SINCE } from "../model/rules.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 export class Renames {
@@ -31,12 +30,10 @@ export class Renames {
   ): Promise<void> {
     const { state, loader, unseen, markers, change } = this.#parts;
     const { view } = state;
-    const reach = replacesDirectory && view.rules() >= SINCE.posix ? { replacesDirectory } : {};
+    const reach = replacesDirectory ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
       ({ kind, path, dstPath, isOverwrite, ...reach }) as const;
-    const command = commandFor(
-      persists && view.rules() >= SINCE.persistingRenames ? "renameToPersist" : "rename",
-    );
+    const command = commandFor(persists ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       const moved = targetOf(view.walk(path));
@@ -50,12 +47,12 @@ export class Renames {
       await unseen.checkClosed(call);
       const there = replacesDirectory ? targetOf(view.walk(dstPath)) : null;
       if (there?.kind === "directory") await loader.ensureListed(there.id, freshnessFor(call));
-      const wanted = ifUnchanged(view, call, command);
+      const wanted = ifUnchanged(call, command);
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));
       if (source?.isInUfs === false) await loader.syncReplaced(dstPath);
       if (persists || !(await this.#isDelayed(source, dstPath))) return wanted;
-      return ifUnchanged(view, call, commandFor("renameToPersist"));
+      return ifUnchanged(call, commandFor("renameToPersist"));
     };
     await change(call, command, prepare);
     const renamed = targetOf(view.walk(dstPath));
@@ -75,8 +72,7 @@ export class Renames {
     const replaced = targetOf(state.view.walk(dstPath));
     if (source === null || replaced === null || versionsInStore(replaced).length === 0)
       return false;
-    if (source.persistence !== "NOT_PERSISTED" || state.view.rules() < SINCE.persistingRenames)
-      return false;
+    if (source.persistence !== "NOT_PERSISTED") return false;
     return (await pendingPersistWithin(state, source, pause)) !== null;
   }
 
@@ -86,8 +82,7 @@ export class Renames {
     const inode = targetOf(view.walk(path));
     // Moved or removed since, or queued together with the rename.
     if (inode === null || (inode.kind === "file" && inode.persistence !== "NOT_PERSISTED")) return;
-    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= SINCE.persistingRenames)
-      return waits.begin(inode.id, 0);
+    if (inode.kind === "file" && !inode.isCompleted) return waits.begin(inode.id, 0);
     const schedule = async ({ inode: file }: Listed) => {
       const isCached = file.kind === "file" && file.persistence === "NOT_PERSISTED";
       const now = isCached && file.isCompleted ? view.pathOf(file.id) : null;

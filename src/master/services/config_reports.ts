@@ -65,7 +65,6 @@ export class ConfigReports {
   readonly #masters = new Map<bigint, MasterReport>();
   readonly #lost = new Map<WorkerId, Map<string, readonly string[]>>();
   readonly #workers = new Map<WorkerId, ReadonlyMap<string, ReportedProperty>>();
-  #tellMaster: (address: string, rules: number) => void = () => {};
 
   constructor(clock: Clock, standbyTimeoutMs: () => number) {
     this.#clock = clock;
@@ -84,11 +83,6 @@ export class ConfigReports {
     return id;
   }
 
-  /** Called with each master that registers, and the rules that it knows; one listener. */
-  onMaster(listener: (address: string, rules: number) => void): void {
-    this.#tellMaster = listener;
-  }
-
   /** @returns false for an unknown id, which another master may have given out */
   registerMaster(id: bigint, configs: readonly ConfigProperty[] = [], revision = ""): boolean {
     const report = this.#masters.get(id);
@@ -96,7 +90,6 @@ export class ConfigReports {
     report.properties = kept(configs);
     report.rules = rulesOfRevision(revision);
     report.heardAtMs = this.#clock.monotonicMs();
-    this.#tellMaster(report.address, report.rules);
     return true;
   }
 

@@ -34,7 +34,7 @@ import { Nemesis } from "./nemesis.ts";
 import { type Fault, type Round, type Setup, SMALL_CACHE_BYTES } from "./scenario.ts";
 import { Bucket } from "./stores/bucket.ts";
 import { Folder } from "./stores/folder.ts";
-import { offerRules } from "./substitutes/rules.ts";
+import { HAS_NEWER_RULES, offerRules } from "./substitutes/rules.ts";
 import { serveBucket } from "./substitutes/s3_sdk.ts";
 
 const CALL_TIMEOUT_MS = 30_000;
@@ -316,8 +316,8 @@ export class SimulatedCluster implements Target {
 
   async heal(): Promise<Faults> {
     const { faults: struck, ...observed } = await this.#nemesis.heal();
-    while (struck.includes("upgrade") && !this.#masters.some((one) => one.hasAdoptedRules))
-      await sleep(100);
+    const awaitsRules = HAS_NEWER_RULES && struck.includes("upgrade");
+    while (awaitsRules && !this.#masters.some((one) => one.hasAdoptedRules)) await sleep(100);
     const faults = struck.map((kind) =>
       kind.endsWith("Client") ? `${kind} ${this.#victim}` : kind,
     );

@@ -312,7 +312,7 @@ const treeAttributes: Plot = (dice) => {
   };
 };
 
-/** The rules change while a file is open and a change may be on its way to the store. */
+/** All masters restart with the newest rules, while a file is open and a change is under way. */
 const upgrade: Plot = (dice, paths) => {
   const path = dice.pick(FILES.filter((other) => !paths.includes(other)));
   const write = {

@@ -52,6 +52,9 @@ export interface StateMachine<R> {
   installImage(path: string, imageBytes: number): Promise<StatePosition>;
 }
 
+/** A command that a new leader commits and applies before it serves. */
+export type OpeningCommand = { readonly payload: Uint8Array; readonly onApplied: () => void };
+
 export type Role = "leader" | "candidate" | "follower";
 
 /**

@@ -8,17 +8,14 @@ import type { Command } from "../../../master/model/command.ts";
 import { type NamespaceView, targetOf } from "../../../master/model/inode_tree.ts";
 import { allLeases, type Lease } from "../../../master/model/lease.ts";
 import type { EdgeChange } from "../ports.ts";
-import { UPLOAD_PREFIX } from "./upload.ts";
 
 const ROOT = "/" as Path; // a valid one
 
-/** The changes that watchers are notified of after a command. */
+/**
+ * The changes that watchers are notified of after a command.
+ * @param view may show later commands, too, which were applied together with this one
+ */
 export function edgeChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
-  return allChanges(command, view).filter(({ path }) => !isUpload(path));
-}
-
-/** @param view may show later commands, too, which were applied together with this one */
-function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
   const change = (kind: EdgeChange["kind"], path: Path, mayMakeParents = false): EdgeChange => ({
     ...{ kind, path, mayMakeParents },
   });
@@ -47,14 +44,14 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
     case "revokeLease":
       return targetOf(view.walk(command.path)) === null ? [change("deleted", command.path)] : [];
     case "createWithParents":
-      return allChanges(command.creation, view);
+      return edgeChanges(command.creation, view);
     case "byWriter":
     case "ifUnchanged":
     case "openReserved":
     case "publishDeferred":
     case "publishWithAttributes":
     case "yieldName":
-      return allChanges(command.change, view);
+      return edgeChanges(command.change, view);
     case "finishFile": {
       const { path } = command.completion;
       const named = command.place?.path ?? path;
@@ -78,8 +75,6 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
       return [change("deleted", command.path)];
     case "rename":
     case "renameToPersist":
-      // An upload that replaces a file is complete now.
-      if (isUpload(command.path)) return [change("completed", command.dstPath)];
       return [{ ...change("renamed", command.path), to: command.dstPath }];
     case "commitEdit": {
       const path = view.pathOf(command.fileId);
@@ -146,8 +141,4 @@ function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
     .slice(1)
     .filter(({ createdMs }) => createdMs === parent.createdMs)
     .flatMap(({ id }) => view.pathOf(id) ?? []);
-}
-
-function isUpload(path: string): boolean {
-  return path.includes(`/${UPLOAD_PREFIX}`);
 }

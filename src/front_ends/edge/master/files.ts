@@ -13,7 +13,6 @@ import type { FileSystem } from "../../../client/file_system.ts";
 import type { MasterState } from "../../../master/commands/state_machine.ts";
 import type { Call, FileInfo, OperationId } from "../../../master/model/api.ts";
 import { targetOf } from "../../../master/model/inode_tree.ts";
-import { hasLeases } from "../../../master/model/lease.ts";
 import { mayFind, mayTraverse } from "../../../master/model/permissions.ts";
 import type { NamespaceServices } from "../../../master/namespace/file_system_master.ts";
 import type { Principals } from "../../../master/namespace/groups.ts";
@@ -158,7 +157,6 @@ export class EdgeFiles implements EdgeFilesPort {
     const { state } = this.#deps.parts;
     const target = {
       client: () => writer.client.get(),
-      hasLeases: hasLeases(state.view),
       has: (at: Path) => targetOf(state.view.walk(at)) !== null,
     };
     writer.uses++;

@@ -3,12 +3,11 @@
  * name as it was.
  * @module
  */
-import { randomUUID } from "node:crypto";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { META } from "../../../base/common/object_headers.ts";
-import { childOf, nameOf, type Path, parentOf, parsePath } from "../../../base/common/path.ts";
+import { nameOf, type Path, parentOf, parsePath } from "../../../base/common/path.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { SeenPath } from "../../../client/master_options.ts";
 import { closed } from "../../../client/write/closed.ts";
@@ -18,9 +17,6 @@ import type { EdgeBody, EdgeWriteOptions } from "../ports.ts";
 import { edgeStatus } from "../status.ts";
 import type { EdgeStatus } from "../words.ts";
 import { withoutLinkFile } from "./link_uploads.ts";
-
-/** Until all masters are upgraded, and in older clients, an upload has such a name. */
-export const UPLOAD_PREFIX = ".rockpool-upload-";
 
 /** Headers are stored as the S3 API stores them, so both show them, and they reach the bucket. */
 function attributesOf(given: Readonly<Record<string, string>>) {
@@ -34,7 +30,6 @@ function attributesOf(given: Readonly<Record<string, string>>) {
 
 export type UploadTarget = {
   readonly client: () => Promise<Pick<FileSystem, "createFile" | "createDirectory">>;
-  readonly hasLeases: boolean;
   /** Whether the namespace has something at a path. */
   readonly has: (path: Path) => boolean;
 };
@@ -54,25 +49,22 @@ export async function upload(
   body: EdgeBody,
   options: EdgeWriteOptions & { readonly seen?: SeenPath | undefined },
 ): Promise<EdgeStatus> {
-  const [client, { hasLeases }] = [await target.client(), target];
+  const client = await target.client();
   const { isOverwrite, operation, signal, headers, seen } = options;
-  const isNamed = isOverwrite && !hasLeases;
   const parent = parentOf(parsePath(path));
-  const first = isNamed ? childOf(parent, UPLOAD_PREFIX + randomUUID()) : path;
-  const out = await client.createFile(first, {
-    isStaged: hasLeases,
+  const out = await client.createFile(path, {
+    isStaged: true,
     signal,
     ...(headers && { xattr: attributesOf(headers) }),
   });
   out.on("error", () => undefined); // the next call reports it
   out.dropOn(signal);
   try {
-    if (hasLeases && !isOverwrite && target.has(parsePath(path))) await requireFree(client, path);
+    if (!isOverwrite && target.has(parsePath(path))) await requireFree(client, path);
     const { chunks } = options.isConfined ? withoutLinkFile(path, body) : body;
     await pipeline(Readable.from(chunks, { objectMode: false }), out, { signal, end: false });
     // As in S3, it gets its path even if the directory was moved meanwhile.
-    if (hasLeases && !target.has(parent))
-      await client.createDirectory(parent, { allowExists: true, signal });
+    if (!target.has(parent)) await client.createDirectory(parent, { allowExists: true, signal });
     const swap = isOverwrite && { path, isOverwrite, operationId: operation ?? undefined };
     const status = await out.publish({
       ...swap,

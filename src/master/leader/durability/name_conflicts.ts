@@ -12,7 +12,6 @@ import { permits } from "../../../ufs/version.ts";
 import { type Conflict, conflictPathOf } from "../../commands/store_ops/conflicts.ts";
 import { dependsOnStore, queuedVersionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
-import { SINCE } from "../../model/rules.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
@@ -25,7 +24,7 @@ export async function resolveConflict(parts: ConflictParts, fileId: InodeId): Pr
   const { view } = state;
   const [file, path] = [view.inode(fileId), view.pathOf(fileId)];
   if (file?.kind !== "file" || path === null) return false;
-  if (view.rules() < SINCE.conflictNames || !loader.renamesOnConflict(path)) return false;
+  if (!loader.renamesOnConflict(path)) return false;
   // The uncached blocks of an edited file were lost with its stored version.
   const blockIds = dependsOnStore(file) ? [file, queuedVersionOf(file)].flatMap(blockIdsOf) : [];
   if (blockIds.some((id) => blocks.locationsOf(id).length === 0)) return false;

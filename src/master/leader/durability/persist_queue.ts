@@ -20,7 +20,6 @@ import type { FileInode } from "../../model/inode.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
-import { SINCE } from "../../model/rules.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
@@ -151,10 +150,7 @@ export class JournaledPersistQueue implements PersistQueue {
         throw mustResend(`File ${fileId} has got a conflict name`);
       if (staged !== undefined) throw error;
       const { tempUfsPath } = result;
-      const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);
-      // Since rules 11 the refusal itself removes it.
-      if (isElsewhere && this.#parts.state.view.rules() < SINCE.temporaryCleanup)
-        await this.#discard(tempUfsPath);
+      if (isOfPlace(error)) this.#places.refuse(fileId, tempUfsPath);
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       // Its directory may have been renamed since it was written.
       const movedUfsPath = this.#places.pathFor(fileId, tempUfsPath);

@@ -48,17 +48,13 @@ export class TemporaryPlaces {
     return chosen === undefined ? given : `${this.#placeOf(chosen)}/${nameOf(given as Path)}`;
   }
 
-  /**
-   * Called when the store refused a file at this temporary path.
-   * @returns whether there is another place to try
-   */
-  refuse(fileId: InodeId, tempUfsPath: string): boolean {
+  /** Called when the store refused a file at this temporary path. */
+  refuse(fileId: InodeId, tempUfsPath: string): void {
     const directories = this.#directoriesAbove(fileId);
     const refused = ufsParentOf(tempUfsPath);
     const at = directories.findIndex((directory) => this.#placeOf(directory) === refused);
     const next = at < 0 ? undefined : directories[at + 1];
     if (next !== undefined) this.#chosen.set(next.id, true);
-    return next !== undefined;
   }
 
   /** Called when the directory of a temporary path is missing in the store. */

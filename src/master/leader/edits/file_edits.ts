@@ -28,7 +28,6 @@ import {
 } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
-import { SINCE } from "../../model/rules.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -82,12 +81,6 @@ export class FileEdits {
 
   /** The file's write lease stands for the edit's. Another call replaces the amendment. */
   async amend(call: Call, command: CommandOf<"amendFile">): Promise<EditGrant> {
-    if (this.#parts.state.view.rules() < SINCE.amendments)
-      throw new RockpoolError(
-        "UNIMPLEMENTED",
-        "Amendments need feature level 14",
-        "Upgrade all masters",
-      );
     await this.#parts.change(call, command);
     const file = writtenSoFar(this.#contextOf(call), command);
     const pending = file.extras?.edits?.pending;

@@ -23,7 +23,6 @@ import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { ufsParentOf } from "../../model/mount_table.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
-import { reserves } from "../../model/rules.ts";
 import { hasDigests } from "../../model/stored_times.ts";
 import { contentKeyOf } from "./content_key.ts";
 import {
@@ -217,7 +216,7 @@ async function findNamed(attempt: Attempt, own: Publication): Promise<string | n
  * metadata, elsewhere the journaled fingerprint of a temporary file.
  */
 async function publishEmpty(attempt: Attempt, action: Commit, journal: Journal): Promise<string> {
-  const { store, view, confirm, madeMs } = attempt;
+  const { store, confirm, madeMs } = attempt;
   const { fileId, ufsPath, owner, group, mode } = action;
   const key = `${madeMs}-${fileId}`;
   const tempUfsPath = `${ufsParentOf(ufsPath)}/${TEMPORARY_PREFIX}empty.${key}`;
@@ -233,16 +232,13 @@ async function publishEmpty(attempt: Attempt, action: Commit, journal: Journal):
     const options = { owner, group, mode, replaces: true, isStaging: true, confirm };
     const staged = store.create(temporary, options).then((writer) => writer.commit());
     ufsFingerprint = (await staged.catch(retryIfMissing)).fingerprint;
-    if (reserves(view)) await journal({ kind: "fileStaged", fileId, ufsFingerprint });
+    await journal({ kind: "fileStaged", fileId, ufsFingerprint });
   }
   try {
     return await giveName(attempt, { ...publication, ufsFingerprint });
   } catch (error) {
     if (!isFinal(error)) throw error;
     await store.remove(temporary, false, { confirm });
-    // Older rules have no identity for it.
-    const there = attempt.mayBeDone && !reserves(view) ? await statusAt(attempt, ufsPath) : null;
-    if (there?.isDirectory === false && there.lengthBytes === 0) return there.fingerprint;
     throw error;
   }
 }

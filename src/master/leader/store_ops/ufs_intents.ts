@@ -25,7 +25,6 @@ import type { ApplyValue } from "../../model/inode.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../../model/intent.ts";
 import { isUfsWithin, ufsParentOf } from "../../model/mount_table.ts";
 import { pastRefusal } from "../../model/past_refusals.ts";
-import { reserves } from "../../model/rules.ts";
 import { inodeAt } from "../../model/store_paths.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
@@ -578,7 +577,7 @@ export class UfsIntents {
   /** Journals outcomes, one entry at a time; later ones go into the next entry. Never rejects. */
   async #journalOutcomes(): Promise<void> {
     if (this.#isJournaling || this.#ended.size === 0) return;
-    const { proposer, state, world, onEvent, onJournaled } = this.#parts;
+    const { proposer, world, onEvent, onJournaled } = this.#parts;
     const { signal } = this.#leadership;
     const batch = [...this.#ended].slice(0, OUTCOMES_MAX);
     const outcomes = batch.map(([{ id }, { refusal, conflict, ufsFingerprint }]) => ({
@@ -589,8 +588,7 @@ export class UfsIntents {
     }));
     this.#isJournaling = true;
     try {
-      const kind = reserves(state.view) ? "intentsResolved" : "intentsDone";
-      await proposer.propose(SYSTEM, { kind, outcomes });
+      await proposer.propose(SYSTEM, { kind: "intentsResolved", outcomes });
     } catch (error) {
       if (signal.aborted) return; // the next leader executes them again
       const what = "journal the ends of under store changes";

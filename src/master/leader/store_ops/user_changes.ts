@@ -53,7 +53,7 @@ export class UserChanges {
   async run(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
     const { state, proposer, intents, world } = this.#parts;
     const begunMs = world.clock.wallMs() - (call.ageMs ?? 0);
-    let command = ifUnchanged(state.view, call, wanted);
+    let command = ifUnchanged(call, wanted);
     // A retried call skips this, since its own change may be among those that wait.
     const prepareAll = async () => {
       requireCapacity(intents, state.view, command);

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Call } from "../../model/api.ts";
-import { decodeEntry, encodeEntry } from "../../model/command.ts";
 import { at, CREATE_FILE, LIST, STATUS, until } from "../../namespace/master_fixture.ts";
 import { createMaster, list, root, whileBusy } from "../ufs_fixture.ts";
 
@@ -88,29 +87,6 @@ for (const before of [null, "one"])
     assert.equal((await later).lengthBytes, 5);
     await earlier;
   });
-
-test("a busy directory is loaded and synced while the cluster still has rules 11", async () => {
-  const master = createMaster();
-  const { stateMachine, view } = master.state;
-  const { apply } = stateMachine;
-  const capped = (payload: Uint8Array) => {
-    const entry = decodeEntry(payload);
-    if (entry.command.kind !== "adoptRules") return payload;
-    return encodeEntry({ ...entry, command: { kind: "adoptRules", rules: 11 } });
-  };
-  stateMachine.apply = (entries, through) =>
-    apply(
-      entries.map((one) => ({ ...one, payload: capped(one.payload) })),
-      through,
-    );
-  master.put("d/f");
-  await whileBusy(master, async () => {
-    assert.equal((await list(master, "/d")).at(-1), "/d/f");
-    master.put("d/f", "other");
-    assert.equal((await master.fileSystem.getStatus(now, at("/d/f"), STATUS)).lengthBytes, 5);
-  });
-  assert.equal(view.rules(), 11);
-});
 
 test("an eviction just ahead of a listing's last entry hides the file from no listing", async () => {
   const master = createMaster();

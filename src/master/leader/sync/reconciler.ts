@@ -17,7 +17,6 @@ import { childOf } from "../../../base/common/path.ts";
 import { yieldToEvents } from "../../../base/world/waiting.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
-import { SINCE } from "../../model/rules.ts";
 import { SYSTEM } from "../proposer.ts";
 import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./difference.ts";
 import { isUnexamined, LINKS_MAX, withLinkTargets } from "./link_files.ts";
@@ -139,7 +138,6 @@ export class Reconciler {
       const inode = removedBy(finding);
       if (inode?.kind !== "directory" || (await this.#empty(inode.id))) confirmed.push(finding);
     }
-    if (this.#parts.state.view.rules() < SINCE.concurrentSyncs) return confirmed;
     return withLinkTargets(observed.directory, confirmed, (one) => this.#adds(observed, one));
   }
 
@@ -168,7 +166,7 @@ export class Reconciler {
     if (!endsListing && findings.every(agrees)) return isValid();
     const isUnread = (one: Finding) => isUnexamined(one) && this.#adds(observed, one);
     const propose = async () => {
-      if (state.view.rules() >= SINCE.concurrentSyncs && findings.some(isUnread)) return false;
+      if (findings.some(isUnread)) return false;
       const command = isValid() ? this.#commandFor(observed, findings, endsListing) : null;
       if (command === null) return isValid();
       this.observations.noteDifference(observation);
@@ -176,11 +174,7 @@ export class Reconciler {
       return value.kind === "loaded" && value.isApplied;
     };
     if (await proposer.enter(directory.path, propose)) return true;
-    // Before rules 12, any change of the directory voids the entry, so new files must wait for it.
-    const isExclusive = state.view.rules() < SINCE.concurrentSyncs;
-    return isExclusive
-      ? proposer.hold([directory.path], propose)
-      : proposer.enter(directory.path, propose);
+    return proposer.enter(directory.path, propose);
   }
 
   /** Null when there is nothing to journal. */

@@ -15,7 +15,6 @@ import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
-import { SINCE } from "../../model/rules.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
@@ -230,8 +229,7 @@ export class UfsLoader {
    */
   async syncReplaced(path: Path): Promise<void> {
     const isPersisted = targetOf(this.#walk(path))?.persistence === "PERSISTED";
-    if (isPersisted && this.#parts.state.view.rules() >= SINCE.storeVersions)
-      await this.ensureLoaded(path, NOW);
+    if (isPersisted) await this.ensureLoaded(path, NOW);
   }
 
   /**

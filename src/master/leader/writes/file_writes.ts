@@ -24,7 +24,6 @@ import {
   stagingPathIn,
 } from "../../../base/common/staging.ts";
 import {
-  needsLeases,
   notStaged,
   notTheWrittenFile,
   removedOnceCreated,
@@ -45,12 +44,11 @@ import type { Command, CommandOf } from "../../model/command.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
-import { hasLeases, type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
+import { type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
 import { REWRITTEN } from "../../model/new_headers.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
 import { attributeFieldsOf } from "../../model/posix/attributes.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
-import { SINCE } from "../../model/rules.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { quotaLeftFor } from "../quotas/quota_claims.ts";
@@ -60,7 +58,7 @@ import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { prepareToMake } from "./new_paths.ts";
 import { fileOfCaller, operationText } from "./path_only.ts";
-import { byWriter, unleasedCompletion, unleasedCreation } from "./unleased.ts";
+import { byWriter, unleasedCompletion } from "./unleased.ts";
 
 type Open = CommandOf<"openFile">;
 type Publish = CommandOf<"publishFile">;
@@ -97,8 +95,6 @@ export class FileWrites {
     if (!isReady()) await begin();
     const { view } = state;
     const open = this.#openCommand(call, path, options);
-    if (!hasLeases(view) && isStaged(open)) throw needsLeases(path, "UNAVAILABLE");
-    const command = hasLeases(view) ? open : unleasedCreation(view, open);
     const prepare = () =>
       prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
     const mayBeLazy = options.isReplayable === true && !markers.isMarker(path);
@@ -109,7 +105,7 @@ export class FileWrites {
       return Object.assign(created, { isLazy: true });
     }
     let isRetry = true;
-    const { value } = await change(call, command, () => {
+    const { value } = await change(call, open, () => {
       isRetry = false;
       return prepare();
     });
@@ -168,7 +164,7 @@ export class FileWrites {
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
-    if (leases.isWritten(there) || state.view.rules() < SINCE.abandonedFiles) return;
+    if (leases.isWritten(there)) return;
     proposer.check(principal, { kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
     mark("writeLease.takenOver");
     await proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id: there.id, path }] });
@@ -243,7 +239,7 @@ export class FileWrites {
     }
     const command: Command =
       held === null
-        ? byWriter(view, call, { kind: "newBlock", path })
+        ? byWriter(call, { kind: "newBlock", path })
         : { kind: "addBlock", fileId: held.lease.fileId, path };
     const { value } = await change(call, command);
     invariant(value.kind === "block", "a new block has an id");
@@ -321,10 +317,7 @@ export class FileWrites {
       const now = this.#openFile(lease.fileId)?.path ?? path;
       const plain = publishCommand(lease, now, options, receipt);
       const revision = lease.holder.isPathOnly ? 0 : options.revision;
-      const command =
-        revision === undefined || state.view.rules() < SINCE.amendments
-          ? plain
-          : { revision, ...plain };
+      const command = revision === undefined ? plain : { revision, ...plain };
       const { value } = await this.#publish(call, lease, command, options.attributes);
       if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
@@ -355,7 +348,7 @@ export class FileWrites {
   #closedBy(call: Call, path: Path, options: CompleteFileOptions): InodeId | null {
     const { view, store } = this.#parts.state;
     const { principal, operationId } = call;
-    const command = unleasedCompletion(view, call, path, options);
+    const command = unleasedCompletion(call, path, options);
     if (firstResult(store, { principal, operationId, command }) !== null) return null;
     return fileOfCaller(view, this.#parts.leases, call, path, {
       createOperation: options.createOperation ?? null,
@@ -419,31 +412,26 @@ export class FileWrites {
 
   /** Leaves out attributes that cannot be set in the same entry. The writer sees that. */
   #withAttributes({ principal }: Call, change: Publish, given?: PosixAttributes): Command {
-    const { state, proposer } = this.#parts;
+    const { proposer } = this.#parts;
     const plain = this.#deferring(change);
-    if (given === undefined || state.view.rules() < SINCE.deferredAttributes) return plain;
-    const [attributes, isDeferred] = [
-      attributeFieldsOf(given, state.view.rules()),
-      plain !== change,
-    ];
+    if (given === undefined) return plain;
+    const [attributes, isDeferred] = [attributeFieldsOf(given), plain !== change];
     const command = { kind: "publishWithAttributes", change, attributes, isDeferred } as const;
     return proposer.isValid(principal, command) ? command : plain;
   }
 
   #deferring(change: Publish): Command {
-    const { state, staging } = this.#parts;
+    const { staging } = this.#parts;
     const isQueued = change.persistWaitMs === 0 && change.ufsLengthBytes === null;
     const defers = isQueued && staging.matches((change.place ?? change).path);
-    return defers && state.view.rules() >= SINCE.lazyLeases
-      ? { kind: "publishDeferred", change }
-      : change;
+    return defers ? { kind: "publishDeferred", change } : change;
   }
 
   /** Also answers retries, and reports why a file has no lease any more. */
   async #completeUnleased(call: Call, path: Path, options: CompleteFileOptions) {
     const { state, proposer, loader, unseen, change } = this.#parts;
     const { place, ufsLengthBytes } = options;
-    const command = unleasedCompletion(state.view, call, path, options);
+    const command = unleasedCompletion(call, path, options);
     const { value } = await change(call, command, async () => {
       if (place !== undefined)
         await loader.ensureLoadedForMove(place.path, freshnessFor(call), ufsLengthBytes !== null);
@@ -479,7 +467,7 @@ export class FileWrites {
       isAlluxioOnly: true,
     } as const;
     try {
-      await change(call, byWriter(view, { ...call, writtenFileId }, removal));
+      await change(call, byWriter({ ...call, writtenFileId }, removal));
     } catch (error) {
       if (isRockpoolError(error, "NOT_FOUND")) this.#discardUnleased(path, fileId, stagingUfsPath);
       throw error;

@@ -24,7 +24,6 @@ import type { DirectoryInode, Inode } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import type { Lease, OpenFile } from "../../model/lease.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
-import { SINCE } from "../../model/rules.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -116,7 +115,7 @@ export class LazyLeases {
 
   /** Reserves more in the background when there are none. */
   #hasIds(): boolean {
-    if (!this.#leadership.isHeld || this.#parts.state.view.rules() < SINCE.lazyLeases) return false;
+    if (!this.#leadership.isHeld) return false;
     if (this.#ids.next < this.#ids.end) return this.#grants.size < LEASES_MAX;
     if (!this.#isReserving) this.#reserveIds().catch(ignoring()); // the next file tries again
     return false;

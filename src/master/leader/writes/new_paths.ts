@@ -10,7 +10,6 @@ import type { Command } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { lastOf, targetOf } from "../../model/inode_tree.ts";
 import { checkTraversal } from "../../model/permissions.ts";
-import { SINCE } from "../../model/rules.ts";
 import type { CallParts } from "../call_parts.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
 
@@ -63,10 +62,9 @@ export async function makeDirectoryAt(
   }
   const creation = { kind: "createDirectory", path, ...options } as const;
   // Missing parents get their own mode, since that of the path may let all users write.
-  const command: Command =
-    options.isRecursive && state.view.rules() >= SINCE.parentModes
-      ? { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation }
-      : creation;
+  const command: Command = options.isRecursive
+    ? { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation }
+    : creation;
   const { value } = await change(call, command, () =>
     prepareToMake(parts, call, path, "directory"),
   );

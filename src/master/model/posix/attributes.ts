@@ -19,7 +19,6 @@ import {
 } from "../../../base/common/posix.ts";
 import type { Inode } from "../inode.ts";
 import type { InodeExtras } from "../inode_extras.ts";
-import { SINCE } from "../rules.ts";
 
 export const LINK_XATTR = "rockpool.link";
 export const TIMES_XATTR = "rockpool.times";
@@ -118,10 +117,7 @@ export function posixFactsOf(inode: Inode): PosixFacts | undefined {
 }
 
 /** The fields of a command that sets attributes. */
-export function attributeFieldsOf(
-  { mode, owner, group, atime, mtime, madeMs }: PosixAttributes,
-  rules: number,
-) {
+export function attributeFieldsOf({ mode, owner, group, atime, mtime, madeMs }: PosixAttributes) {
   const newTime = (time: PosixAttributes["mtime"]) =>
     time === undefined ? null : { instant: time === "now" ? null : time };
   return {
@@ -130,6 +126,6 @@ export function attributeFieldsOf(
     group: group ?? null,
     atime: newTime(atime),
     mtime: newTime(mtime),
-    ...(rules >= SINCE.deferredAttributes && madeMs && { madeMs }),
+    ...(madeMs && { madeMs }),
   };
 }

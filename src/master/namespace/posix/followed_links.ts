@@ -12,7 +12,6 @@ import type { Call, FileInfo } from "../../model/api.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { resolution } from "../../model/posix/symbolic_links.ts";
-import { SINCE } from "../../model/rules.ts";
 import { underName } from "../file_info.ts";
 
 export type FollowingParts = {
@@ -43,7 +42,6 @@ export async function followLink(
 ): Promise<FileInfo> {
   const { type = "file", linkTarget = null } = info.posix ?? {};
   if (call.links === "kept" || type === "file" || type === "directory") return info;
-  if (parts.view.rules() < SINCE.posix) return info; // as the older masters show it
   const follows = isLink(info) && call.links !== "refused";
   const file = follows ? await fileBehind(parts, call, info) : null;
   if (file !== null) {

@@ -53,7 +53,7 @@ export class PosixCalls {
   }
 
   setAttributes(call: Call, path: Path, attributes: PosixAttributes): Promise<FileInfo> {
-    const fields = attributeFieldsOf(attributes, this.#parts.state.view.rules());
+    const fields = attributeFieldsOf(attributes);
     const command = { kind: "setPosixAttributes", path, ...fields } as const;
     return this.#change(call, path, command, () =>
       this.#parts.loader.ensureLoaded(path, freshnessFor(call)),
