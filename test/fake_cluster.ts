@@ -15,6 +15,7 @@ import {
   type FileInfoInit,
   FileSystemMasterClientService,
 } from "../src/network/proto/gen/file_system_master.ts";
+import { MetaMasterConfigurationService } from "../src/network/proto/gen/meta_master.ts";
 import { ServiceVersionClientService } from "../src/network/proto/gen/version.ts";
 import { SaslAuthentication } from "../src/network/rpc/sasl.ts";
 import { bidi, type ServiceTable, serverStream, unary } from "../src/network/rpc/service.ts";
@@ -73,8 +74,6 @@ export class FakeWorker {
   sentBytes = 0;
   /** True while a read waits for its client. */
   isHeld = false;
-  /** From its next start on, it serves only what Alluxio's workers do. */
-  isOld = false;
   #server: GrpcServer | null = null;
 
   constructor(cluster: FakeCluster, name: string) {
@@ -96,7 +95,7 @@ export class FakeWorker {
 
   async start(): Promise<void> {
     const held = heldBlocksTable(async (id) => this.blocks.has(id));
-    const tables = [this.#table(), ...(this.isOld ? [] : [held])];
+    const tables = [this.#table(), held];
     this.#server = await serve(tables, (port) => {
       this.port = port;
     });
@@ -429,6 +428,11 @@ export class FakeCluster {
             return { version: 2 };
           }),
         ],
+      },
+      {
+        name: MetaMasterConfigurationService.name,
+        isAuthenticated: true,
+        methods: [unary(MetaMasterConfigurationService.methods.GetConfiguration, () => ({}))],
       },
       {
         name: FileSystemMasterClientService.name,

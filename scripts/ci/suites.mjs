@@ -50,7 +50,7 @@ export const CORE = [
     name: "data-paths",
     seconds: 480,
     files: [
-      ...below("test/process", "earlier edge_reads login mount. mount_hosts mount_recovery"),
+      ...below("test/process", "common_jobs edge_reads login mount. mount_hosts mount_recovery"),
       ...below("test/process", "mount_signals mount_threads s3. small_files tls workers"),
     ],
   },

@@ -19,7 +19,7 @@ const WORKERS_MAX = 2;
 
 type NamedFile = { readonly blockId: bigint; readonly file?: StoredFileInit | undefined };
 
-/** Both calls throw RockpoolError UNIMPLEMENTED for other stores, and with workers of 0.4.0. */
+/** Both calls throw RockpoolError UNIMPLEMENTED for other stores. */
 export class BucketHeaders {
   readonly #context: ClientContext;
 

@@ -90,7 +90,7 @@ function asked(answers: (() => Promise<MasterDefaults>)[]) {
   return { master: client as unknown as MasterClient, count: () => count };
 }
 
-test("the masters are asked once, again after a failure, and never again when they do not know the question", async () => {
+test("the masters are asked once, and again after a failure", async () => {
   const down = () => Promise.reject(new RockpoolError("UNAVAILABLE", "no leader"));
   const { master, count } = asked([down, () => Promise.resolve(DEFAULTS)]);
   const defaults = new ClusterDefaults(master);
@@ -101,8 +101,6 @@ test("the masters are asked once, again after a failure, and never again when th
     ["MUST_CACHE", "THROUGH"],
   );
   assert.equal(count(), 2);
-  const old = asked([() => Promise.reject(new RockpoolError("UNIMPLEMENTED", "what?"))]);
-  assert.deepEqual(await new ClusterDefaults(old.master).at("/a", null), {});
 });
 
 test("a caller who gives up is let go, and the others get the answer", async () => {

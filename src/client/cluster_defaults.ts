@@ -7,7 +7,6 @@
  * @module
  */
 
-import { ignoring } from "../base/common/errors.ts";
 import { parseDurationMs, parseSizeBytes } from "../base/common/units.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import { abortable, throwIfAborted } from "../base/world/waiting.ts";
@@ -19,8 +18,6 @@ import type { Signal } from "./ports.ts";
 
 /** As `alluxio.user.conf.sync.interval`. */
 const AGE_MAX_MS = 60_000;
-
-const NONE: MasterDefaults = { cluster: new Map(), byPath: new Map() };
 
 function isWithin(ancestor: string, path: string): boolean {
   return ancestor === "/" || path === ancestor || path.startsWith(`${ancestor}/`);
@@ -124,16 +121,12 @@ export class ClusterDefaults {
     const nowMs = performance.now();
     if (this.#pending !== null && nowMs - this.#readAtMs < AGE_MAX_MS) return this.#pending;
     this.#readAtMs = nowMs;
-    this.#pending = this.#read();
+    this.#pending = this.#master.defaults(null);
     // After a failure the next call asks again. The callers get the error from the promise itself.
     this.#pending.catch(() => {
       this.#readAtMs = Number.NEGATIVE_INFINITY;
     });
     return this.#pending;
-  }
-
-  async #read(): Promise<MasterDefaults> {
-    return (await this.#master.defaults(null).catch(ignoring("UNIMPLEMENTED"))) ?? NONE;
   }
 }
 

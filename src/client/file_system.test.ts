@@ -236,16 +236,6 @@ test("a file that only the under store has is read, and the worker decides what 
   );
 });
 
-test("no block is read through a local worker of 0.4.0, which would fetch it again", async () => {
-  const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { hostName: "w1" });
-  await files.writeFile("/f", "hello", { writeType: "CACHE_THROUGH" });
-  const [w1, w2] = [cluster.worker("w1"), cluster.worker("w2")];
-  for (const [id, bytes] of w1.blocks) w2.blocks.set(id, bytes);
-  w1.blocks.clear();
-  await files.readFile("/f");
-  assert.deepEqual([w1.reads.length, w2.reads.length], [0, 1]);
-});
-
 test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the message names block and file", async () => {
   // The wait for absent workers does not apply: a test that needs it all is stopped by the
   // runner's limit.
@@ -397,22 +387,6 @@ test("a worker that dies once a file has its name in the under store costs nothi
   assert.equal(cluster.worker("w1").losesCommit, false);
   assert.ok(bytes.equals(cluster.ufs.get("/ufs/f") ?? Buffer.alloc(0)));
   assert.equal(cluster.files.get("/f")?.isPersisted, true);
-});
-
-test("a worker that dies in that moment with a large file leaves the outcome open, on masters without leases", async () => {
-  const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { hostName: "w1" });
-  cluster.worker("w1").losesCommit = true;
-  const out = await files.createFile("/f", { writeType: "THROUGH" });
-  // More than a client keeps to send it again.
-  const piece = randomBytes(13 * MB);
-  const written = pipeline(Readable.from(Array.from({ length: 5 }, () => piece)), out);
-  await assert.rejects(written, (error: unknown) => {
-    assert.ok(isRockpoolError(error, "UNAVAILABLE"), String(error));
-    return true;
-  });
-  if (!out.closed) await once(out, "close");
-  assert.equal(out.fate, "unknown");
-  assert.equal(cluster.ufs.get("/ufs/f")?.length, 5 * piece.length);
 });
 
 test("a name that others took in the under store is refused at once, and theirs stays", async () => {

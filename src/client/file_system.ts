@@ -81,7 +81,6 @@ import { closed, mayBeThere } from "./write/closed.ts";
 import { type DetachedFile, HeldLease } from "./write/detached_file.ts";
 import { writeTypeWith } from "./write/encrypted_writes.ts";
 import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
-import { openForWriting } from "./write/open_for_writing.ts";
 import type { LeaseOptions } from "./write/small_files.ts";
 
 export type { AclEntry } from "../base/common/acl.ts";
@@ -367,7 +366,8 @@ export class FileSystem {
       ttlAction: options.ttlAction ?? defaults.ttlAction,
       xattr: options.xattr ?? new Map(),
     };
-    const created = await openForWriting(this.#context, target, wanted, signal);
+    const { master, timeouts } = this.#context;
+    const created = await master.createFile(target, wanted, signal, timeouts.settleMs);
     if (created.isLazy) options.replay?.onLazy();
     // Gaining a name counts as a rename.
     const persists =
@@ -657,16 +657,9 @@ export class FileSystem {
     return byOwnership(blockId, live)[0]?.address;
   }
 
-  /** Live and lost workers; only live ones when the masters support no report. */
+  /** Live and lost workers. */
   async workerReport(options: CallOptions = {}): Promise<readonly WorkerStatus[]> {
-    try {
-      return await this.#context.master.workerReport(signalOf(options));
-    } catch (error) {
-      // Alluxio's masters answer this request with INTERNAL.
-      const hasNone = isRockpoolError(error, "UNIMPLEMENTED") || isRockpoolError(error, "INTERNAL");
-      if (!hasNone) throw error;
-      return this.#context.master.workers(signalOf(options));
-    }
+    return this.#context.master.workerReport(signalOf(options));
   }
 
   async clusterInfo(options: CallOptions = {}): Promise<ClusterInfo> {

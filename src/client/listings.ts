@@ -106,7 +106,7 @@ async function* pagesOf(
       signal,
     );
     if (listedId !== undefined && directoryId !== listedId) throw replacedWhileListed(path);
-    listedId = directoryId; // none for a file, and from older masters
+    listedId = directoryId; // none for a file
     if (directoryId !== undefined) onDirectory?.(directoryId);
     const page = fileInfos.map(fileStatusOf);
     yield page;

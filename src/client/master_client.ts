@@ -329,7 +329,7 @@ export class MasterClient {
       );
     return {
       status: fileStatusOf(present(fileInfo, path)),
-      lease: isNamed === undefined ? null : isNamed ? "named" : "unnamed",
+      isNamed: isNamed !== false,
       ...(isLazy === true && { isLazy }),
       ...(isPathFree === true && { isPathFree }),
       firstBlockId: blockId ?? null,

@@ -37,16 +37,13 @@ export type CreateFileOptions = {
 
 export type CreatedFile = {
   readonly status: FileStatus;
-  /** Null from masters without write leases. */
-  readonly lease: "named" | "unnamed" | null;
+  /** False while the file is staged or shadows another one. */
+  readonly isNamed: boolean;
   /** The leader may lose the lease (write/small_files.ts). */
   readonly isLazy?: true;
   /** See `FileOutStream.wasPathFree`. */
   readonly isPathFree?: true;
-  /**
-   * Null: the client must ask for it. Masters that give it also take the last block and a new place
-   * when the file is completed.
-   */
+  /** Null: the client must ask for it. */
   readonly firstBlockId: bigint | null;
   /** Length for which quotas had room when the file was created. */
   readonly quotaLeftBytes: number;

@@ -5,7 +5,7 @@
  * PERMISSION_DENIED with the reason NOT_PERMITTED stands for EPERM, and without it for EACCES.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
+import { RockpoolError } from "../base/common/errors.ts";
 import { parsePath } from "../base/common/path.ts";
 import type { FileType, PosixAttributes, SpecialType } from "../base/common/posix.ts";
 import { WritePType } from "../network/proto/gen/file_system_master.ts";
@@ -112,11 +112,5 @@ function timeToWire(time: PosixAttributes["mtime"]) {
 }
 
 async function statusOf(answer: Promise<PosixResponse>): Promise<FileStatus> {
-  try {
-    return fileStatusOf((await answer).fileInfo);
-  } catch (cause) {
-    if (!isRockpoolError(cause, "UNIMPLEMENTED")) throw cause;
-    const message = "These masters have no links and POSIX attributes";
-    throw new RockpoolError("UNIMPLEMENTED", message, "Upgrade the masters first", { cause });
-  }
+  return fileStatusOf((await answer).fileInfo);
 }

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { GrpcServer } from "../../test/rpc/grpc_server.ts";
 import { RockpoolError } from "../base/common/errors.ts";
+import { invariant } from "../base/common/invariant.ts";
 import { CHUNK_BYTES } from "../base/common/limits.ts";
 import { nodeWorld } from "../base/world/node_world.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
@@ -26,7 +27,10 @@ import {
 import {
   ClusterIdentity,
   FoundBlocks,
+  type PersistFileRequestInit,
+  type PersistFileResponse,
   UserRights,
+  WorkerControl,
   WorkerFarewell,
 } from "../network/proto/gen/rockpool_internal.ts";
 import { ServiceVersionClientService } from "../network/proto/gen/version.ts";
@@ -73,8 +77,6 @@ export class FakeMaster {
   isLeader = true;
   /** Null while the master does not know it. */
   clusterId: string | null = "cluster";
-  /** Called before the cluster is told. A test can let it throw, as the first release does. */
-  onGetCluster: () => void = () => {};
   pinned: bigint[] = [];
   pinPolls = 0;
   /** The workers that this master lists. */
@@ -150,10 +152,7 @@ export class FakeMaster {
   }
 
   #identityTable(): ServiceTable {
-    const answer = () => {
-      this.onGetCluster();
-      return this.clusterId === null ? {} : { clusterId: this.clusterId };
-    };
+    const answer = () => (this.clusterId === null ? {} : { clusterId: this.clusterId });
     return {
       name: ClusterIdentity.name,
       isAuthenticated: true,
@@ -460,4 +459,18 @@ function optionsFor(
     vcpuCount: 2,
     configuration: [],
   };
+}
+
+/** Has the worker stage a file that is no small object, as the leader does. */
+export async function stageFile(
+  channel: RpcChannel,
+  file: PersistFileRequestInit,
+): Promise<PersistFileResponse> {
+  const call = await channel.bidi(WorkerControl.methods.StageFile);
+  call.send({ file });
+  const { value } = await call.responses.next();
+  call.end();
+  await call.responses.next();
+  invariant(value?.staged !== undefined, "the first answer has the staged file");
+  return value.staged;
 }

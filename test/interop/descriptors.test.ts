@@ -181,7 +181,6 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
   "field alluxio.grpc.file.UnmountPResponse 1000 warning optional string -",
-  "field alluxio.proto.dataserver.CreateUfsFileOptions 1000 is_encrypted optional bool -",
   "field alluxio.grpc.block.WriteResponse 1001 encryption optional string -",
   "field alluxio.grpc.block.WriteResponse 1002 is_encryption_passed_on optional bool -",
   "field alluxio.proto.dataserver.CreateUfsFileOptions 1001 encryption optional alluxio.proto.dataserver.ServerEncryption -",

@@ -104,7 +104,6 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     GetReceipt: { fileId },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
-    PersistFile: { fileId: 1n, tempUfsPath: "/none", mountId: 1n },
     Prefetch: { blocks: [{ blockId, ufs: {} }] },
     ReadBlock: { blockId, offset: 0, length: 1 },
     SetAcl: { path, action: fileSystemMaster.SetAclAction.REMOVE_ALL, entries: [] },

@@ -1,8 +1,8 @@
 /**
  * The refusal of a write for which an under store has no room.
  *
- * It shares its status with full and busy workers, after which clients try others. Clients of
- * 46ce0a8 recognize it by its prefix. Pure.
+ * It shares its status with full and busy workers, after which clients try others.
+ * Pure.
  * @module
  */
 import { hasReason, isRockpoolError, RockpoolError } from "./errors.ts";

@@ -12,7 +12,7 @@ test("a new worker takes a share by its capacity, and no other block changes its
   assert.ok(Math.abs(moved.length - 1000) < 100, `${moved.length} moved`);
 });
 
-test("the blocks of a file spread by capacity, and first blocks keep the owners of 0.4.0", () => {
+test("the blocks of a file spread by capacity, and first blocks keep their owners", () => {
   const workers = [1, 1, 2].map((capacityBytes, at) => ({ id: BigInt(at + 1), capacityBytes }));
   const ownerOf = (file: number, block: number) =>
     byOwnership((BigInt(file) << 24n) + BigInt(block), workers)[0]?.id;

@@ -28,7 +28,7 @@ export function mixBits(value: bigint): bigint {
 
 export type Candidate = {
   readonly id: bigint;
-  /** Stays with the worker's disk, while `id` follows its address. Absent up to 0.4.0. */
+  /** Stays with the worker's disk, while `id` follows its address. Default: `id`. */
   readonly placementId?: bigint | undefined;
   readonly capacityBytes: number;
 };
@@ -40,7 +40,7 @@ export function placementIdOf({ id, placementId }: Omit<Candidate, "capacityByte
 /**
  * A worker's uniform draw for a block. Over a stripe it draws once from each eighth of the
  * interval, which spreads a file more evenly than independent draws. The draw for the first block
- * is the one that 0.4.0 used for all, so small files keep their owners.
+ * is the hash itself. Any change here moves the owners of cached blocks.
  */
 function drawOf(hash: bigint, index: number): number {
   const first = (Number(hash >> 12n) + 0.5) / 2 ** 52;

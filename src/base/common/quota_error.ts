@@ -2,7 +2,7 @@
  * The refusal of a change for which a quota has no room.
  *
  * It shares its status with full workers and busy masters, on which clients wait and try again.
- * Clients of 46ce0a8 recognize it by its prefix. Pure.
+ * Pure.
  * @module
  */
 import { hasReason, RockpoolError } from "./errors.ts";

@@ -1,8 +1,8 @@
 /**
  * The failure of a read whose bytes are damaged in the under store.
  *
- * It shares its status with a worker's damaged copy, which the store can replace. Clients of
- * 46ce0a8 recognize it by its prefix. Pure.
+ * It shares its status with a worker's damaged copy, which the store can replace.
+ * Pure.
  * @module
  */
 import { hasReason, RockpoolError } from "./errors.ts";

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import type { ActivityQuery, ActivityReport } from "../../base/telemetry/activity_report.ts";
 import type { HealthReport } from "../../base/telemetry/health_report.ts";
@@ -121,16 +120,11 @@ export class ClusterAdmin {
     );
   }
 
-  /**
-   * Files that would be lost with a decommissioned worker. Null: the masters run an older version,
-   * which does not know.
-   */
-  async onlyCopiesAt(worker: NamedWorker): Promise<GetOnlyCopiesResponse | null> {
+  /** Files that would be lost with a decommissioned worker. */
+  async onlyCopiesAt(worker: NamedWorker): Promise<GetOnlyCopiesResponse> {
     const { methods } = UnderStoreAdmin;
     const request = { workerHost: worker.host, workerWebPort: worker.webPort };
-    return this.#masters
-      .unary(methods.GetOnlyCopies, request, null)
-      .catch(ignoring("UNIMPLEMENTED"));
+    return this.#masters.unary(methods.GetOnlyCopies, request, null);
   }
 
   /** Changes that under stores have not carried out, oldest first. */
@@ -151,18 +145,8 @@ export class ClusterAdmin {
 
   /** Usage and wait times by client and directory. Only administrators see other users. */
   async activity(query: ActivityQuery = {}): Promise<ActivityReport> {
-    try {
-      const { json } = await this.#masters.unary(ClusterActivity.methods.GetActivity, query, null);
-      return JSON.parse(json) as ActivityReport; // as the master wrote it
-    } catch (cause) {
-      if (!isRockpoolError(cause, "UNIMPLEMENTED")) throw cause;
-      throw new RockpoolError(
-        "UNIMPLEMENTED",
-        "The leader reports no activity",
-        "Upgrade the masters to 0.5.0",
-        { cause },
-      );
-    }
+    const { json } = await this.#masters.unary(ClusterActivity.methods.GetActivity, query, null);
+    return JSON.parse(json) as ActivityReport; // as the master wrote it
   }
 
   /** Retries these changes, or gives them up. @returns the ids for which neither was possible */

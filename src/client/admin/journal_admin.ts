@@ -18,7 +18,6 @@ import {
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../network/rpc/channel.ts";
 import { MasterChannel } from "../../network/rpc/master_channel.ts";
-import { isShared } from "./master_group.ts";
 
 const LOOK_MS = 1500;
 /** As Alluxio's command. */
@@ -160,7 +159,8 @@ export class JournalAdminClient {
         const message = why?.transMsg.msg ?? "";
         if (message !== "") throw new RockpoolError("FAILED_PRECONDITION", message);
         // With a shared journal, a chosen master may yield to another one.
-        if (before !== null && isShared(before)) await this.#requireNoOther(address, before.term);
+        if (before !== null && before.isShared === true)
+          await this.#requireNoOther(address, before.term);
       }
       if (nowMs - startedMs > TRANSFER_MS)
         throw new RockpoolError("DEADLINE_EXCEEDED", `it does not lead after ${TRANSFER_MS} ms`);

@@ -5,14 +5,6 @@
  */
 import type { RaftMember, RaftReport } from "../../network/proto/gen/rockpool_internal.ts";
 
-/** Up to 0.6.0, a shared journal shows only in having neither a disk nor replicas. */
-export function isShared({ isShared, diskTotalBytes, members }: RaftReport): boolean {
-  return (
-    isShared ??
-    (diskTotalBytes === 0 && members.every(({ matchIndex }) => matchIndex === undefined))
-  );
-}
-
 /** Whether the member counts for the quorum now, and could take over. */
 export function isReady({ isVoter, isAvailable, trouble }: RaftMember): boolean {
   return isVoter && isAvailable && trouble === undefined;
@@ -20,7 +12,7 @@ export function isReady({ isVoter, isAvailable, trouble }: RaftMember): boolean 
 
 /** Number of voters without which nobody is served. */
 export function neededCount(report: RaftReport, voterCount: number): number {
-  return isShared(report) ? 1 : Math.floor(voterCount / 2) + 1;
+  return report.isShared === true ? 1 : Math.floor(voterCount / 2) + 1;
 }
 
 /** The ready member with the newest log; with a shared journal, the next in line. */

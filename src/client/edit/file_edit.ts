@@ -107,7 +107,7 @@ export class FileEdit {
       lengthMinBytes,
       isFromEnd,
     };
-    const grant = await this.#context.master.operation(Begin, request, this.#signal).catch(tooOld);
+    const grant = await this.#context.master.operation(Begin, request, this.#signal);
     // The file may have got a new id, under which revisions count from 0 again.
     this.#file = { ...this.#file, id: grant.fileId };
     if (this.#ifRevision !== undefined) this.#ifRevision = grant.baseRevision;
@@ -130,7 +130,7 @@ export class FileEdit {
     const renew = () => context.inBackground(context.master.operation(Renew, grant, null));
     const renewals = setInterval(renew, EDIT_LEASE_MS / 3);
     try {
-      for (const block of grant.blocks) await deriveBlock(derivation, block).catch(tooOld);
+      for (const block of grant.blocks) await deriveBlock(derivation, block);
     } finally {
       clearInterval(renewals);
     }
@@ -184,7 +184,7 @@ function retryMsOf({ timeouts }: ClientContext, { status }: RockpoolError): numb
 /**
  * Writes the blocks of a patch that the publication of an open file commits.
  * @param written gets them in place of their bases
- * @returns its revision; 0 when the masters cannot do that
+ * @returns its revision; 0 when the file takes no amendment
  */
 export async function amend(edit: Derivation, written: WrittenBlocks): Promise<number> {
   const { context, file, change, signal } = edit;
@@ -192,8 +192,7 @@ export async function amend(edit: Derivation, written: WrittenBlocks): Promise<n
   let failingSinceMs: number | undefined;
   for (let attempt = 1; ; attempt++) {
     const grant = await context.master.operation(Amend, request, signal).catch((error: unknown) => {
-      const isUnable = isRockpoolError(error, "UNIMPLEMENTED") || hasReason(error, "NOT_EDITABLE");
-      if (!isUnable || attempt > 1) throw error;
+      if (!hasReason(error, "NOT_EDITABLE") || attempt > 1) throw error;
     });
     if (grant === undefined) return 0;
     try {
@@ -233,12 +232,6 @@ export async function editAtPath(
     await sleep(backoffMs(attempt, RETRY), { signal: signalOf(options) });
   }
   return edit(await find());
-}
-
-function tooOld(error: unknown): never {
-  if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
-  const message = "This cluster cannot append to files or patch them";
-  throw new RockpoolError("UNIMPLEMENTED", message, "Upgrade its masters and workers");
 }
 
 /** The edit is committed, so its error must not look like a rejection. */

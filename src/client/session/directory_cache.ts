@@ -364,7 +364,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   async #request(user: User, path: Path, startAfter: string, purpose: Purpose) {
     const watch = await this.#watch();
     return this.#source.as(user, ({ sessions }) =>
-      sessions.leasePage(path, startAfter, watch, purpose, { recallsNames: true }),
+      sessions.leasePage(path, startAfter, watch, purpose),
     );
   }
 

@@ -9,7 +9,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { hasReason, ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { hasReason, ignoring } from "../../base/common/errors.ts";
 import { type LockRange, TO_END } from "../../base/common/file_lock.ts";
 import { ClientSessions, LeasePurpose } from "../../network/proto/gen/sessions.ts";
 import { lockFromWire, lockToWire } from "../../network/rpc/wire_lock.ts";
@@ -23,12 +23,7 @@ const { SetLock, TestLock, FindNode } = ClientSessions.methods;
 /** The listing of a large directory is no sign of a failed leader. */
 const AwaitRenewals = { ...RenewDirectories, isLongPoll: true };
 const TIMEOUT_MS = 30_000;
-const nullIfRefused = ignoring(
-  "UNIMPLEMENTED",
-  "NOT_FOUND",
-  "INVALID_ARGUMENT",
-  "PERMISSION_DENIED",
-);
+const nullIfRefused = ignoring("NOT_FOUND", "INVALID_ARGUMENT", "PERMISSION_DENIED");
 
 export type Purpose = keyof typeof LeasePurpose;
 
@@ -64,21 +59,10 @@ export class Sessions {
     this.#port = port;
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
   async open(options: SessionOptions = {}): Promise<Session> {
     const { label = hostname(), timeoutMs = TIMEOUT_MS } = options;
     const sessionId = randomId();
-    try {
-      await this.#port.unary(OpenSession, { sessionId, label, timeoutMs }, null);
-    } catch (cause) {
-      if (!isRockpoolError(cause, "UNIMPLEMENTED")) throw cause;
-      throw new RockpoolError(
-        "FAILED_PRECONDITION",
-        "The masters have no client sessions, which mounts and locks need",
-        "Upgrade the masters first, then the workers, then mounts and clients",
-        { cause },
-      );
-    }
+    await this.#port.unary(OpenSession, { sessionId, label, timeoutMs }, null);
     return this.resume(sessionId, options);
   }
 
@@ -147,7 +131,6 @@ export class Sessions {
     startAfter: string,
     watch: Watch,
     purpose: Purpose = "LOOKUPS",
-    { recallsNames = false } = {},
   ): Promise<LeasedPage | null> {
     const syncIntervalMs = this.#syncIntervalMs;
     const request = {
@@ -155,7 +138,7 @@ export class Sessions {
       startAfter,
       watch,
       syncIntervalMs,
-      recallsNames,
+      recallsNames: true,
       stamp: watch.stamp,
       purpose: LeasePurpose[purpose],
     };

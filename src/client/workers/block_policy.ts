@@ -134,9 +134,7 @@ export function localRelay(
   const local = workers.filter((one) => one.isLive && isLocal(one.address, here));
   if (local.length === workers.length) return null;
   if (block.best.isLocal) return block.best.address;
-  const able = local.filter(
-    ({ placementId, ejection = "link" }) => placementId !== undefined && ejection === "link",
-  );
+  const able = local.filter(({ ejection = "link" }) => ejection === "link");
   return byOwnership(block.id, able)[0]?.address ?? null;
 }
 

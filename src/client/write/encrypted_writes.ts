@@ -15,8 +15,6 @@ const TAKES_ENCRYPTION = /^(s3[an]?|oss|cosn?|obs):/i;
 
 /** The worker's answer to a write-through. */
 export type EncryptionOutcome = {
-  /** False for a worker of a release that ignores algorithm and key. */
-  readonly isPassedOn: boolean;
   /** Null unless the store has confirmed one. */
   readonly algorithm: string | null;
 };
@@ -38,7 +36,6 @@ export function requireEncryption(
   if (asked === undefined || !usesKms(asked) || !TAKES_ENCRYPTION.test(ufsPath)) return;
   const refusal = (why: string) => cannotEncrypt(asked, why);
   if (outcome === null) throw refusal("it is only cached. Use the write type CACHE_THROUGH");
-  if (!outcome.isPassedOn) throw refusal("its worker has an older release. Upgrade all workers");
   if (outcome.algorithm === SSE_S3.algorithm)
     throw refusal("the store uses AES256 instead. Set up KMS there, or ask for AES256");
 }

@@ -12,14 +12,12 @@ import { addAbortSignal, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { parsePath } from "../../base/common/path.ts";
-import { needsLeases, notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import { settlesWithin, within } from "../../base/world/waiting.ts";
 import { checked } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import { type Patch, patchChange } from "../edit/change.ts";
-import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
+import type { FileStatus, WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication } from "../master_options.ts";
-import { AS_KNOWN } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { closed, mayBeThere } from "./closed.ts";
 import { type DetachedFile, RENEW_MS } from "./detached_file.ts";
@@ -52,9 +50,8 @@ export class FileOutStream extends Writable {
   #isCompleting = false;
   #isDetached = false;
   #change: Promise<void> | null = null;
-  readonly #hasLease: boolean;
   /** The options with which `end` publishes the file. */
-  #publication: Publication;
+  readonly #publication: Publication;
 
   constructor(
     context: ClientContext,
@@ -71,7 +68,6 @@ export class FileOutStream extends Writable {
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
     this.#status = created.status;
-    this.#hasLease = created.lease !== null;
     this.#publication = publication;
     const renew = () => void context.master.renewLease(this.status).catch(() => undefined);
     const renewing = setInterval(renew, RENEW_MS).unref();
@@ -96,22 +92,6 @@ export class FileOutStream extends Writable {
   }
 
   /**
-   * Has the file take another path when it is completed, in one step. To be called before `end`.
-   * @param options `persists`: whether a file of ASYNC_THROUGH is persisted there; default: true
-   * @deprecated Use `publish`.
-   */
-  completeAt(
-    path: string,
-    {
-      isOverwrite,
-      persists = true,
-    }: { readonly isOverwrite: boolean; readonly persists?: boolean },
-  ): boolean {
-    this.#publication = { path: parsePath(path), isOverwrite, persistWaitMs: persists ? 0 : -1 };
-    return true;
-  }
-
-  /**
    * Completes the file and gives it its name in one atomic step, and ends the stream. After a
    * rejection the bytes stay staged: call it again, or `destroy` the stream.
    *
@@ -122,8 +102,6 @@ export class FileOutStream extends Writable {
    * is missing or the lease was revoked
    */
   async publish(options: Publication = {}): Promise<FileStatus | null> {
-    const extra = options.ifUnchanged ?? options.xattr ?? options.mode ?? options.ttlMs;
-    if (!this.#hasLease && extra !== undefined) throw needsLeases(this.status.path);
     const publication = Object.assign({}, this.#publication, checked(options));
     if (options.path !== undefined) parsePath(options.path);
     await this.#drain();
@@ -143,7 +121,7 @@ export class FileOutStream extends Writable {
   /**
    * Changes written bytes, such as a header, once and after the last write. The patch becomes
    * visible with the file, and cannot extend it. A failure destroys the stream.
-   * @returns false, and changes nothing, for a write-through or with older masters
+   * @returns false, and changes nothing, for a write-through
    */
   async amend(patch: Patch): Promise<boolean> {
     const change = patchChange(patch);
@@ -178,7 +156,6 @@ export class FileOutStream extends Writable {
    * @throws RockpoolError DATA_LOSS when workers lack some of the bytes
    */
   async detach(): Promise<DetachedFile> {
-    if (!this.#hasLease) throw needsLeases(this.status.path);
     await this.#drain();
     const detaching = this.#writer.detach();
     this.#current = detaching;
@@ -188,23 +165,11 @@ export class FileOutStream extends Writable {
     return detached;
   }
 
-  /**
-   * Makes sure that workers still have the blocks, as the end of the stream does. For a complete
-   * file that is not persisted, before it replaces another one.
-   * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when its worker stays away
-   */
-  requireBlocks(): Promise<void> {
-    return this.#writer.requireBlocks();
-  }
-
   /** Makes the completion wait for a change of the file, and fail with it. */
   completeAfter(change: Promise<void>): void {
     change.catch(() => undefined); // the completion reports it
     this.#change = change;
   }
-
-  /** @deprecated Has no effect: a stream follows its file when others move it. */
-  keepMoved(): void {}
 
   /**
    * Gives a staged file up as soon as the signal fires, without waiting for
@@ -294,18 +259,9 @@ export class FileOutStream extends Writable {
 
   /** Gives the lease up, which removes the file unless it is complete after all. */
   async #removeIncomplete(): Promise<FileFate> {
-    const { master } = this.#context;
-    const { id, path } = this.status;
     try {
-      if (!this.#hasLease) {
-        // The oldest masters remove whatever the path names.
-        const found = await master.getStatus(path, AS_KNOWN, null);
-        if (found.id !== id) throw notTheWrittenFile(path);
-        if (found.isCompleted) return "complete";
-      }
-      await master.removeIncomplete(this.status, null);
-      const mayBeStored = !this.#hasLease && this.#isCompleting && storesInUfs(this.writeType);
-      return mayBeStored ? "unknown" : "removed";
+      await this.#context.master.removeIncomplete(this.status, null);
+      return "removed";
     } catch (error) {
       if (isRockpoolError(error, "ALREADY_EXISTS")) return "complete";
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;

@@ -28,7 +28,7 @@ async function writeUncached(refusedId: number) {
   const context = { ...contextWith(async () => streamTo(false)), master };
   const writer = new FileWriter(
     context as unknown as ClientContext,
-    { status: file, lease: "named", firstBlockId: 0n, quotaLeftBytes: Infinity },
+    { status: file, isNamed: true, firstBlockId: 0n, quotaLeftBytes: Infinity },
     { writeType: "CACHE_THROUGH", persistWaitMs: 0 },
   );
   await writer.write(Buffer.alloc(4 * BLOCK_BYTES + 5));

@@ -87,7 +87,7 @@ export class FileWriter {
   #revision = 0;
   /** The block that came with the file, until it is used. */
   #firstBlockId: bigint | null;
-  /** Whether the masters take the last block together with the completion. */
+  /** Whether the completion names the last block. Only if the first one came with the file. */
   readonly #finishesAtOnce: boolean;
   #blockId = 0n;
   #lastBlock: WrittenBlock | null = null;
@@ -105,7 +105,7 @@ export class FileWriter {
     this.#context = context;
     this.#file = file;
     this.#encryption = options.encryption;
-    this.#isUnnamed = created.lease === "unnamed";
+    this.#isUnnamed = !created.isNamed;
     this.#written = new WrittenBlocks(context);
     this.#writeType = writeType;
     this.#persistWaitMs = options.persistWaitMs;
@@ -267,7 +267,7 @@ export class FileWriter {
     requireEncryption(this.#file, this.#encryption, this.#ufs?.encryption ?? null);
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
-    if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();
+    if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.#requireBlocks();
   }
 
   /** Seals the file, and patches it. @returns false when that has to wait for its completion */
@@ -287,7 +287,7 @@ export class FileWriter {
     };
     this.#revision = await amend(derivation, this.#written);
     if (this.#revision === 0) return false;
-    await this.requireBlocks(); // a worker may have died during a long amendment
+    await this.#requireBlocks(); // a worker may have died during a long amendment
     return true;
   }
 
@@ -330,7 +330,7 @@ export class FileWriter {
     return status;
   }
 
-  async requireBlocks(): Promise<void> {
+  async #requireBlocks(): Promise<void> {
     if (this.#ufs === null) await this.#written.require(this.#file.path, this.#cancelled.signal);
   }
 
@@ -369,7 +369,6 @@ export class FileWriter {
   /** Has the next block cached from the bytes for the under store, if it belongs to that worker. */
   async #joinBlock(): Promise<void> {
     const ufs = this.#ufs;
-    // Masters that give out the first block with the file have workers that know this.
     if (ufs === null || !this.#finishesAtOnce) return;
     const { blockSizeBytes } = this.#file;
     const wasAlong = this.#isAlong;

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import type { ServerEncryption } from "../../base/common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { isFullStore } from "../../base/common/full_store.ts";
@@ -48,7 +48,7 @@ const SEARCH_PAUSE_MS = 200;
  */
 export class WorkerWrite {
   /** How the under store encrypts the file, if it was asked to. */
-  encryption: EncryptionOutcome = { isPassedOn: false, algorithm: null };
+  encryption: EncryptionOutcome = { algorithm: null };
   readonly #call: BidiCall<WriteMessageInit, WriteResponse>;
   readonly #ended: Promise<void>;
   readonly #context: ClientContext;
@@ -97,12 +97,8 @@ export class WorkerWrite {
   async #readToEnd(): Promise<void> {
     // Most responses only report progress. Only the last one matters.
     for await (const response of this.#call.responses) {
-      const { contentHash, lastBlockWorkerId, encryption, isEncryptionPassedOn } = response;
-      if (encryption !== undefined || isEncryptionPassedOn === true)
-        this.encryption = {
-          isPassedOn: isEncryptionPassedOn === true,
-          algorithm: encryption ?? null,
-        };
+      const { contentHash, lastBlockWorkerId, encryption } = response;
+      if (encryption !== undefined) this.encryption = { algorithm: encryption };
       if (contentHash !== undefined) this.#contentHash = contentHash;
       if (lastBlockWorkerId !== undefined) this.#lastBlockWorkerId = lastBlockWorkerId;
     }
@@ -521,8 +517,7 @@ export function ufsFileCommand(
       group: file.group,
       mode: file.mode,
       mountId: file.mountId,
-      // Older workers know only the flag, which makes them send AES256.
-      ...(encryption && { encryption, isEncrypted: !usesKms(encryption) }),
+      ...(encryption && { encryption }),
     },
   };
 }

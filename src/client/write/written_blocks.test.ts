@@ -13,14 +13,9 @@ import { WrittenBlocks } from "./written_blocks.ts";
 const BLOCK = 64 * 1024;
 
 /** A stream that has filled blocks on the one worker, and has no byte on its way. */
-async function writing(t: TestContext, { blockCount = 2, workerSearchMs = 0, isOld = false } = {}) {
+async function writing(t: TestContext, { blockCount = 2, workerSearchMs = 0 } = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   const worker = cluster.worker("w1");
-  if (isOld) {
-    worker.isOld = true;
-    await worker.stop();
-    await worker.start();
-  }
   let retryCount = 0;
   const files = await FileSystem.connect({
     ...{ masters: cluster.masters, blockSizeBytes: BLOCK, timeouts: { workerSearchMs } },
@@ -63,12 +58,6 @@ test("the end of a file waits for a worker that comes back under another address
   await worker.start();
   await ended;
   assert.equal(cluster.files.get("/f")?.lengthBytes, 2 * BLOCK);
-});
-
-test("a worker that does not know the question is believed", async (t) => {
-  const { out, end } = await writing(t, { isOld: true });
-  await end();
-  assert.equal(out.fate, "complete");
 });
 
 test("a block is missed among more than one question holds", async (t) => {

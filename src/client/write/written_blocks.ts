@@ -93,17 +93,11 @@ export class WrittenBlocks {
     return hasWaited;
   }
 
-  /** A worker that is too old for the question is believed to have all. */
   async #missingAt(address: WorkerNetAddress, blockIds: readonly bigint[]) {
     const { FindMissing } = HeldBlocks.methods;
-    try {
-      const { workerPort, liveness } = this.#context;
-      const answer = workerPort.unary(address, FindMissing, { blockIds }, ANSWER_MS);
-      return (await liveness.unlessSilent(address, answer)).blockIds;
-    } catch (error) {
-      if (isRockpoolError(error, "UNIMPLEMENTED")) return [];
-      throw error;
-    }
+    const { workerPort, liveness } = this.#context;
+    const answer = workerPort.unary(address, FindMissing, { blockIds }, ANSWER_MS);
+    return (await liveness.unlessSilent(address, answer)).blockIds;
   }
 }
 

@@ -83,7 +83,7 @@ export class MasterHealth {
   }
 
   noteWorker(workerId: WorkerId, metrics: readonly Reported[], usage: readonly FileUsage[]): void {
-    this.usage.noteWorker(workerId, usage, metrics);
+    this.usage.noteWorker(workerId, usage);
     const hasPast = () =>
       this.#parts.blocks
         .workers()

@@ -17,7 +17,6 @@ import {
 import { ClientNames } from "../../base/telemetry/client_names.ts";
 import type { HotDirectory } from "../../base/telemetry/health_report.ts";
 import type { World } from "../../base/world/ports.ts";
-import type { Reported } from "../../master/health/activity.ts";
 import { SaturatedClients } from "../../master/health/saturated_clients.ts";
 import { PATH_CHARS_MAX, UsageHistory } from "../../master/health/usage_history.ts";
 import {
@@ -38,7 +37,6 @@ import type { MasterParts } from "./parts.ts";
 const HOT_DIRECTORIES_MAX = 10;
 const HOT_CANDIDATES = 100;
 const DIRECTORIES_MAX = 16_384;
-const WORKERS_MAX = 10_000;
 /** Their path is the directory that they use. Other calls use its parent. */
 const LISTINGS = new Set(["listStatus", "leaseDirectory"]);
 
@@ -63,8 +61,6 @@ export class MasterUsage {
   readonly saturated: SaturatedClients;
   readonly #parts: MasterParts;
   readonly #names = new ClientNames();
-  /** The last window of each worker of 0.4.0, whose heartbeats repeat it. */
-  readonly #windows = new BoundedMap<WorkerId, string | undefined>(WORKERS_MAX);
   /** By the paths under which they were used. */
   readonly #directoryIds = new BoundedMap<string, InodeId>(DIRECTORIES_MAX);
   /** Both are computed on demand, once in a period. */
@@ -85,8 +81,7 @@ export class MasterUsage {
     usage.leaderMs += call.tookMs - call.storeMs;
   }
 
-  noteWorker(workerId: WorkerId, rows: readonly FileUsage[], metrics: readonly Reported[]): void {
-    this.#noteOlderWorker(workerId, metrics);
+  noteWorker(workerId: WorkerId, rows: readonly FileUsage[]): void {
     if (rows.length === 0) return;
     if (!this.#workerNames.has(workerId))
       for (const { id, address } of this.#parts.blocks.workers())
@@ -152,18 +147,5 @@ export class MasterUsage {
     const path = view.pathOf(id);
     if (path !== null) this.#directoryIds.set(path, id);
     return path;
-  }
-
-  /** Workers of 0.4.0 report the bytes read of each file, without client or origin. */
-  #noteOlderWorker(workerId: WorkerId, metrics: readonly Reported[]): void {
-    const files = metrics.filter(({ name }) => name === "FileBytesRead");
-    const window = files[0]?.tags.get("window");
-    if (window === this.#windows.get(workerId)) return;
-    this.#windows.set(workerId, window);
-    for (const { value = 0, tags } of files) {
-      const id = tags.get("file") ?? "";
-      if (/^\d{1,19}$/.test(id) && Number.isFinite(value))
-        this.history.at(OTHERS, "read", BigInt(id) as InodeId).peerBytes += value; // looked up later
-    }
   }
 }

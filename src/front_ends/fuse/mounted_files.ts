@@ -195,7 +195,6 @@ export class MountedFiles {
     this.#onEvent = onEvent;
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
   static async open(parts: MountParts): Promise<MountedFiles> {
     const files = new MountedFiles(parts, parts.recorder ? randomBytes(8).readBigInt64LE() : null);
     await files.#view.cluster.session();

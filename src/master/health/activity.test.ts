@@ -34,12 +34,12 @@ test("increases count for an hour, over a worker's restart, and without its past
   assert.equal(activity.history.length, 360);
 });
 
-test("requests are those sent, or the calls of a worker that does not count them", () => {
+test("requests are those sent, not the calls of a driver", () => {
   const { activity, report, pass } = setUp();
   const store = { store: "s3://b" };
   report("a", metric("StoreRequests", 1, store), metric("StoreSentRequests", 20, store));
   pass(2 * INTERVAL_MS);
-  report("b", metric("StoreRequests", 3, store));
+  report("b", metric("StoreSentRequests", 3, store));
   assert.equal(activity.requestsWithin("s3://b", 2 * INTERVAL_MS), 23);
   assert.equal(activity.requestsWithin("s3://b", INTERVAL_MS), 3);
 });

@@ -62,13 +62,6 @@ class Store {
   failedMs = Number.NEGATIVE_INFINITY;
 }
 
-/** Workers of 0.4.0 count only the calls of their drivers. */
-function withSentRequests(metrics: readonly Reported[]): readonly Reported[] {
-  if (metrics.some(({ name }) => name === "StoreSentRequests")) return metrics;
-  const calls = metrics.filter(({ name }) => name === "StoreRequests");
-  return [...metrics, ...calls.map((metric) => ({ ...metric, name: "StoreSentRequests" }))];
-}
-
 export class Activity {
   readonly #clock: World["clock"];
   /** The previous report of each process. */
@@ -90,7 +83,7 @@ export class Activity {
     const source = known ?? new Map<string, number>();
     const isBaseline = known === undefined && hasPast();
     this.#sources.set(sourceId, source);
-    for (const { name = "", value = 0, tags } of withSentRequests(metrics)) {
+    for (const { name = "", value = 0, tags } of metrics) {
       if (!Number.isFinite(value)) continue;
       const key = `${name} ${tags.get("store")}`;
       const before = source.get(key) ?? 0;

@@ -356,8 +356,6 @@ export type ListPage = {
 export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly startAfter: string;
   readonly purpose: "lookups" | "listing" | "ahead" | "renewal";
-  /** False for a client that only understands the recall of all pages. */
-  readonly recallsNames: boolean;
   readonly stamp?: number | undefined;
 };
 

@@ -13,7 +13,7 @@ import { type FileInode, type Inode, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { MountTable } from "../model/mount_table.ts";
 import { offeredLocations } from "../model/offered_locations.ts";
-import { LINK_XATTR, posixFactsOf } from "../model/posix/attributes.ts";
+import { posixFactsOf } from "../model/posix/attributes.ts";
 import { primaryOf } from "../model/posix/hard_links.ts";
 import { copiesMin, isHeld } from "../model/replication_index.ts";
 
@@ -79,11 +79,9 @@ export function fileInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {
     return underName(file, { path, inode, ...inode });
   }
   const info = ownInfoOf(inode, path, parts);
-  const special = inode.extras?.special;
-  if (special?.kind !== "symlink") return info;
-  // Mounts of 46ce0a8 know links by this attribute.
-  const xattr = { ...inode.xattr, [LINK_XATTR]: special.target };
-  return { ...info, lengthBytes: 0, mode: 0o777, xattr };
+  return inode.extras?.special?.kind === "symlink"
+    ? { ...info, lengthBytes: 0, mode: 0o777 }
+    : info;
 }
 
 function ownInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {

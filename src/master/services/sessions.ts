@@ -56,8 +56,7 @@ function renewAll(
   { paths, watch }: RenewDirectoriesRequest,
 ) {
   checkCount(paths);
-  // It leases no page, so the watch stays of the kind that the pages have asked for.
-  const options = { watch, startAfter: "", purpose: "renewal", recallsNames: true } as const;
+  const options = { watch, startAfter: "", purpose: "renewal" } as const;
   const renew = async (path: string) => {
     try {
       return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
@@ -88,10 +87,10 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         return sessions.heartbeat({ openBlocks, ...beat });
       }),
       leaderUnary(ports, methods.LeaseDirectory, async (request, context) => {
-        const { path, watch, startAfter, syncIntervalMs, recallsNames = false } = request;
+        const { path, watch, startAfter, syncIntervalMs } = request;
         const call = await callOf(ports, context, { syncIntervalMs });
         const purpose = PURPOSES[request.purpose ?? 0] ?? "lookups";
-        const options = { watch, startAfter, purpose, recallsNames, stamp: request.stamp };
+        const options = { watch, startAfter, purpose, stamp: request.stamp };
         return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
       }),
       leaderUnary(ports, methods.RenewDirectories, async (request, context) => {

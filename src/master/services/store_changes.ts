@@ -22,7 +22,6 @@ export function underStoreAdminService(ports: MasterServicePorts): ServiceTable 
           waitingCount: waiting.count,
           unpersistedCount: unpersisted.count,
           unfinishedCount: unfinished.count,
-          examples: [...unpersisted.examples, ...waiting.examples],
           waitingExamples: [...waiting.examples],
           unpersistedExamples: [...unpersisted.examples],
           unfinishedExamples: [...unfinished.examples],

@@ -17,7 +17,7 @@ import { type PersistResult, type Put, storeErrorOf } from "../leader/durability
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
 
-export function resultOf({
+function resultOf({
   length,
   ufsFingerprint = "",
   receipt = "",

@@ -11,7 +11,7 @@ import {
   WorkerControl,
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { SaslAuthentication } from "../../network/rpc/sasl.ts";
-import { type ServiceTable, unary } from "../../network/rpc/service.ts";
+import { bidi, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";
 import { WorkerControlClient } from "./worker_control.ts";
 
@@ -39,9 +39,10 @@ async function startWorker(handle: Handler, others: readonly ServiceTable[] = []
     name: WorkerControl.name,
     isAuthenticated: true,
     methods: [
-      unary(WorkerControl.methods.PersistFile, (request, { caller, signal }) =>
-        handle(request, caller?.user ?? "", signal),
-      ),
+      bidi(WorkerControl.methods.StageFile, async (requests, out, { caller, signal }) => {
+        for await (const { file } of requests)
+          if (file) out.send({ staged: await handle(file, caller?.user ?? "", signal) });
+      }),
     ],
   });
   for (const table of others) server.addService(table);

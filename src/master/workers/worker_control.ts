@@ -6,7 +6,6 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
@@ -23,7 +22,7 @@ import type {
 import type { CopyTask } from "../leader/replication/copy_scheduler.ts";
 import type { CopyControl } from "../leader/replication/replication_keeper.ts";
 import type { ProbeCalls, StorePlace } from "./health/probes.ts";
-import { resultOf, StagingCall } from "./staging_call.ts";
+import { StagingCall } from "./staging_call.ts";
 
 /** An under store that is slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;
@@ -82,13 +81,10 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
     const deadlineMs = DEADLINE_MIN_MS + Math.ceil(lengthBytes / BYTES_PER_MS_MIN);
     const { methods } = WorkerControlService;
     return this.#call(worker, async (entry) => {
-      const options = { deadlineMs, signal };
-      const stream = await entry.channel.bidi(methods.StageFile, options);
+      const stream = await entry.channel.bidi(methods.StageFile, { deadlineMs, signal });
       entry.callCount++;
       const call = new StagingCall(stream, signal, () => entry.callCount--);
-      const result = await call.stage(request, obsolete).catch(ignoring("UNIMPLEMENTED"));
-      // An older worker passes a small object on to the leader.
-      return result ?? resultOf(await entry.channel.unary(methods.PersistFile, request, options));
+      return call.stage(request, obsolete);
     });
   }
 
@@ -117,7 +113,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
       }),
     ).then(
       () => true,
-      (error: unknown) => isRockpoolError(error, "UNIMPLEMENTED"),
+      () => false,
     );
   }
 

@@ -173,7 +173,7 @@ export class ClientCall implements CallHandler, MessageSource, MessageSink {
       const details = percentDecode(fieldOf(this.#last, "grpc-message") ?? "");
       const remedy = percentDecode(fieldOf(this.#last, REMEDY) ?? "");
       const name = statusName(Number(status));
-      const reason = reasonFromWire(fieldOf(this.#last, REASON) ?? null, name, details);
+      const reason = reasonFromWire(fieldOf(this.#last, REASON));
       return withoutStack(() => new RockpoolError(name, details, remedy, { reason }));
     }
     if (isWhole) return null;

@@ -29,25 +29,6 @@ for (const transport of RPC_TRANSPORTS)
       await assert.rejects(channel.unary(methods.SetAttribute, { path: reason ?? "" }), { reason });
   });
 
-test("the messages of 46ce0a8 stand in for the trailer", () => {
-  const traversal = "Traversal failed for path /f/g. Component 1(f) is a file, not a directory.";
-  for (const [reason, status, message] of [
-    ["QUOTA_EXCEEDED", "RESOURCE_EXHAUSTED", "Quota exceeded: Folder /q may have 10B, and has 10B"],
-    ["STORE_FULL", "RESOURCE_EXHAUSTED", "The under store has no room: Quota exceeded: /q"],
-    ["STORE_DAMAGED", "DATA_LOSS", "Damaged in the under store: /f"],
-    ["CROSS_MOUNT", "INVALID_ARGUMENT", "Renaming /m/f to /f is a cross mount operation"],
-    ["PARENT_IS_FILE", "INVALID_ARGUMENT", traversal],
-    ["DIRECTORY_REPLACED", "UNAVAILABLE", "/d was replaced while it was listed"],
-    ["NO_LEADER", "UNAVAILABLE", "This master is a standby and does not serve"],
-  ] as const) {
-    assert.equal(reasonFromWire(null, status, message), reason);
-    assert.equal(reasonFromWire(null, "NOT_FOUND", message), null);
-    assert.equal(reasonFromWire("OF_A_NEWER_SERVER", status, message), null);
-  }
-});
-
-test("a reworded error keeps its reason, unless its status changes", () => {
-  const cause = new RockpoolError("DATA_LOSS", "", "", { reason: "STORE_DAMAGED" });
-  assert.equal(new RockpoolError("DATA_LOSS", "", "", { cause }).reason, "STORE_DAMAGED");
-  assert.equal(new RockpoolError("UNAVAILABLE", "", "", { cause }).reason, null);
+test("a reason that only a newer server knows counts as none", () => {
+  assert.equal(reasonFromWire("OF_A_NEWER_SERVER"), null);
 });

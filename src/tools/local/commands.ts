@@ -12,7 +12,6 @@ import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { dialTls, SecurityKeys } from "../../base/conf/security_keys.ts";
 import { isRunning } from "../../base/world/process_table.ts";
 import { JournalAdminClient } from "../../client/admin/journal_admin.ts";
-import { isShared } from "../../client/admin/master_group.ts";
 import { CERTIFICATE_FILE } from "../../network/tls/certificates.ts";
 import type { StoreFindings } from "../../ufs/configured/store_diagnosis.ts";
 import { prepareStop } from "../processes/planned_stop.ts";
@@ -287,7 +286,7 @@ async function add(
     const { leader } = await admin.look();
     const known = leader?.members.find((member) => member.address === address);
     // With a shared journal, whoever runs takes part.
-    const hasJoined = known?.isVoter === true || (leader !== null && isShared(leader));
+    const hasJoined = known?.isVoter === true || (leader !== null && leader.isShared === true);
     if (!hasJoined) await admin.addMember(address, READY_TIMEOUT_MS);
   } catch (error) {
     if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
@@ -300,7 +299,6 @@ async function add(
   context.say(
     "The other masters read the new list when they are started the next time, one by one",
   );
-  context.say("Restart the workers now only if they run a build before 0.6.0");
   return 0;
 }
 
@@ -328,7 +326,9 @@ async function restartRolling(
   const admin = adminOf(cluster, nodes);
   try {
     const { answers } = await admin.look();
-    const isSharedJournal = answers.some(({ report }) => report !== null && isShared(report));
+    const isSharedJournal = answers.some(
+      ({ report }) => report !== null && report.isShared === true,
+    );
     await rollingRestart({
       admin,
       masters: nodes.map((node) => ({

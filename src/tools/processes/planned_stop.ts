@@ -10,7 +10,7 @@
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { poll } from "../../base/world/waiting.ts";
 import type { JournalAdminClient } from "../../client/admin/journal_admin.ts";
-import { heirOf, isShared, remainingVoters } from "../../client/admin/master_group.ts";
+import { heirOf, remainingVoters } from "../../client/admin/master_group.ts";
 import type { RaftReport } from "../../network/proto/gen/rockpool_internal.ts";
 
 export type PlannedStop = {
@@ -48,7 +48,7 @@ export async function prepareStop(stop: PlannedStop): Promise<void> {
   const leader = await poll(async () => (await stop.admin.look()).leader, LEADER_WAIT);
   if (leader === null) return;
   const { address } = self.report;
-  if (!stop.isForced && !isShared(leader)) requireQuorum(leader, address);
+  if (!stop.isForced && leader.isShared !== true) requireQuorum(leader, address);
   if (leader.address !== address) return;
   const heir = heirOf(leader);
   if (heir === null) return;

@@ -3,13 +3,10 @@
  * the master has answered.
  * @module
  */
-import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId } from "../../base/common/ids.ts";
 import type { DataEvent, LeaderPort } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-
-const IN_DOUBT_MAX = 10_000;
 
 /** Whether the leader knows no such block, or another length of it. */
 const isRefusal = (error: unknown) =>
@@ -26,8 +23,6 @@ export class Committer {
   readonly #store: BlockStore;
   readonly #leader: LeaderPort;
   readonly #onEvent: (event: DataEvent) => void;
-  /** Blocks whose commit got no answer. */
-  readonly #inDoubt = new BoundedMap<BlockId, true>(IN_DOUBT_MAX);
   readonly #standing: WorkerState;
 
   constructor(
@@ -40,11 +35,6 @@ export class Committer {
     this.#store = store;
     this.#leader = leader;
     this.#onEvent = onEvent;
-  }
-
-  /** Whether the client may write the block again, since it got no answer. */
-  isInDoubt(blockId: BlockId): boolean {
-    return this.#inDoubt.get(blockId) === true;
   }
 
   /**
@@ -74,7 +64,6 @@ export class Committer {
         );
     } catch (error) {
       isWanted = !isRefusal(error);
-      if (isWanted) this.#inDoubt.set(blockId, true);
       const reason = messageOf(error);
       this.#onEvent({ kind: "blockCommitFailed", blockId, reason });
       throw error;

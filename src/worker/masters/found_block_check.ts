@@ -117,7 +117,7 @@ export class FoundBlockCheck {
       return await this.#calls.unary(FoundBlocks.methods.Check, { blockIds }, { signal });
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
-      return null; // no master leads, or it runs an older version
+      return null; // no master leads
     }
   }
 }

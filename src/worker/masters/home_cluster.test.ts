@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
@@ -67,26 +66,6 @@ test("a worker that was empty for a while notes the cluster of its next blocks",
     master.isKnown = false;
     await until(() => !existsSync(join(blocksFolder, CLUSTER_FILE)));
     await writeBlock(fixture);
-  }));
-
-test("a running worker notes the cluster once masters that did not tell it are updated", () =>
-  withWorker(async (fixture) => {
-    const { master, blocksFolder } = fixture;
-    await until(() => master.registrations === 1);
-    await writeBlock(fixture);
-    await fixture.worker.stop();
-    const file = join(blocksFolder, CLUSTER_FILE);
-    rmSync(file);
-    let isAsked = false;
-    master.onGetCluster = () => {
-      isAsked = true;
-      throw new RockpoolError("UNIMPLEMENTED", "No such method");
-    };
-    await fixture.startWorker();
-    await until(() => isAsked);
-    master.onGetCluster = () => {};
-    master.isKnown = false;
-    await until(() => existsSync(file));
   }));
 
 test("a worker without blocks goes to any cluster, and blocks of an unknown one to the first", () =>

@@ -29,10 +29,10 @@ const CALL_DEADLINE_MS = 5_000;
 /** A writer that finds no room waits for this answer. */
 const LEADER_WAIT_MS = 2_000;
 const REMEDY =
-  "Correct the addresses of the masters. If an older version has run here with these masters since, remove the file `cluster` in these folders. If they were formatted, and nobody needs these blocks, run `rockpool cache format` on this host. Then start the worker again";
+  "Correct the addresses of the masters. If they were formatted, and nobody needs these blocks, run `rockpool cache format` on this host. Then start the worker again";
 
 const MIXED_REMEDY =
-  "Take the folders of other clusters out of the configuration, or empty those whose blocks nobody needs. If an older version has run here with these masters since, remove the files `cluster` that name another cluster. Then start the worker again";
+  "Take the folders of other clusters out of the configuration, or empty those whose blocks nobody needs. Then start the worker again";
 
 type Master = Pick<RpcChannel, "address" | "unary">;
 
@@ -89,13 +89,11 @@ export class HomeCluster {
   async check(master: Master): Promise<void> {
     await this.#forgetEmpty();
     const ids = new Set(this.#ids.values());
-    if (ids.size === 0) {
-      this.#isNoted = false; // a master that did not tell its cluster may have been updated
-    } else {
+    if (ids.size > 0) {
       const theirs = await clusterOf(master);
       if (theirs === "")
         throw new RockpoolError("UNAVAILABLE", `${master.address} does not know its cluster yet`);
-      if (ids.size > 1 || (theirs !== null && !ids.has(theirs)))
+      if (ids.size > 1 || !ids.has(theirs))
         throw this.#foreign(master.address, theirs, ids.size > 1 ? MIXED_REMEDY : REMEDY);
     }
     this.#isConfirmed = true;
@@ -116,7 +114,7 @@ export class HomeCluster {
     }
   }
 
-  #foreign(address: string, theirs: string | null, remedy: string): RockpoolError {
+  #foreign(address: string, theirs: string, remedy: string): RockpoolError {
     this.#isConfirmed = false; // the leader may be of that cluster, too
     const places = [...new Set(this.#ids.values())].map((id, at) => {
       const paths = [...this.#ids].flatMap(([path, own]) => (own === id ? [path] : [])).join(", ");
@@ -124,8 +122,7 @@ export class HomeCluster {
         ? `The blocks in ${paths} belong to cluster ${id}`
         : `those in ${paths} to ${id}`;
     });
-    const master = theirs === null ? "" : `, and the master ${address} to ${theirs}`;
-    const reason = `${places.join(", ")}${master}: they are neither served nor removed`;
+    const reason = `${places.join(", ")}, and the master ${address} to ${theirs}: they are neither served nor removed`;
     if (!this.#told.has(address)) {
       this.#told.add(address);
       this.#onEvent({ kind: "masterOfOtherCluster", address, reason, remedy });
@@ -140,7 +137,7 @@ export class HomeCluster {
     try {
       const [known] = this.#ids.values();
       const id = known ?? (await clusterOf(master));
-      this.#isNoted = id === null || (id !== "" && (await this.#write(id)));
+      this.#isNoted = id !== "" && (await this.#write(id));
     } finally {
       this.#isNoting = false;
     }
@@ -201,7 +198,7 @@ export class HomeCluster {
         LEADER_WAIT_MS,
         { timers },
       );
-      return theirs === null || [...this.#ids.values()].includes(theirs);
+      return [...this.#ids.values()].includes(theirs);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       return false;
@@ -222,16 +219,10 @@ function onlySystem(error: unknown): void {
   if (!(error instanceof Error && "code" in error)) throw error;
 }
 
-/** "": it does not know yet. Null: an older build, which does not tell. */
+/** "": it does not know yet. */
 async function clusterOf(
   master: Pick<Master, "unary">,
   options: CallOptions = { deadlineMs: CALL_DEADLINE_MS },
-): Promise<string | null> {
-  try {
-    const { GetCluster } = ClusterIdentity.methods;
-    return (await master.unary(GetCluster, {}, options)).clusterId ?? "";
-  } catch (error) {
-    if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
-    throw error;
-  }
+): Promise<string> {
+  return (await master.unary(ClusterIdentity.methods.GetCluster, {}, options)).clusterId ?? "";
 }

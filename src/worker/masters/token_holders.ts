@@ -27,9 +27,7 @@ export class KnownHolders {
     try {
       return await this.#answers.get(Buffer.from(hash).toString("hex"), () => this.#ask(hash));
     } catch (error) {
-      // Masters of older versions have no tokens.
-      if (isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "UNIMPLEMENTED"))
-        return null;
+      if (isRockpoolError(error, "NOT_FOUND")) return null;
       throw error;
     }
   }

@@ -169,8 +169,7 @@ export class Handover {
     await forEachLimited(blocks, BLOCKS_AT_ONCE, async (block) => {
       await turns.pause();
       const target = pass.isOver() || isPartialId(block.id) ? undefined : pass.targetOf(block);
-      // A worker without a placement id is too old to take blocks over.
-      if (target?.placementId === undefined || !(await store.isStored(block))) return;
+      if (target === undefined || !(await store.isStored(block))) return;
       if (!failed.has(target) && (await this.#offer(block, target, pass, pace))) blockCount++;
       else if (block.isListed) {
         failed.add(target);

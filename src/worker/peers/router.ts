@@ -87,9 +87,7 @@ export class Router {
     if (routing === Routing.DIRECT) return block;
     const isSmall = block.lengthBytes <= SMALL_BLOCK_BYTES;
     const owners = routing === Routing.OWNER ? [] : members.ownersOf(block.id);
-    // An owner of 0.4.0 would not look for holders.
-    const takesHint = isSmall || owners[0]?.placementId === undefined;
-    const named = takesHint ? members.find(sourceId) : undefined;
+    const named = isSmall ? members.find(sourceId) : undefined;
     const holder = named?.isSelf === false && named !== owners[0] ? named : undefined;
     if (owners.length === 0) {
       const findsHolders = members.isRebalancing || (!isSmall && members.list.length > 1);

@@ -2,7 +2,9 @@
  * Writes and reads whole blocks in the tests of a worker.
  * @module
  */
+import { fileIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
+import { stagingPathIn } from "../../base/common/staging.ts";
 import {
   BlockWorker,
   type ReadRequestInit,
@@ -29,6 +31,9 @@ export async function writeBlock(
   call.end();
   for await (const _ of call.responses);
 }
+
+/** The only kind of name under which a worker writes a client's bytes to a store. */
+export const STAGING_NAME = stagingPathIn("", "ab", fileIdOf(1n)).slice(1);
 
 /** The last block of a file that waits for its store. @returns the worker to be named */
 export async function writeLast(

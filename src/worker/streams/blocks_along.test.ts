@@ -9,6 +9,7 @@ import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { type Fixture, withWorker } from "../worker_fixture.ts";
+import { STAGING_NAME } from "./block_calls_fixture.ts";
 
 const BLOCK_BYTES = 2 * CHUNK_BYTES;
 const content = randomBytes(2 * BLOCK_BYTES + 17);
@@ -16,9 +17,9 @@ const id = (sequence: number) => blockIdOf(7n, sequence);
 const lengths = [BLOCK_BYTES, BLOCK_BYTES, 17];
 
 /** A stream that writes a file to the under store. */
-async function begin({ channel, ufsFolder }: Fixture, name: string) {
+async function begin({ channel, ufsFolder }: Fixture) {
   const call = await channel.bidi(writeBlockShape);
-  const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/${name}`, mountId: 1n };
+  const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/${STAGING_NAME}`, mountId: 1n };
   call.send({ command: { type: 1, id: -1n, createUfsFileOptions }, isCommitExplicit: true });
   return call;
 }
@@ -27,8 +28,8 @@ async function begin({ channel, ufsFolder }: Fixture, name: string) {
  * Writes a file of three blocks to the under store, and names each block.
  * @returns the file there, and the worker that is to be told to the masters with the last block
  */
-async function write(fixture: Fixture, name: string) {
-  const call = await begin(fixture, name);
+async function write(fixture: Fixture) {
+  const call = await begin(fixture);
   for (let at = 0; at < content.length; at += CHUNK_BYTES) {
     if (at % BLOCK_BYTES === 0)
       call.send({ command: { type: 0, id: id(at / BLOCK_BYTES), spaceToReserve: BLOCK_BYTES } });
@@ -38,12 +39,12 @@ async function write(fixture: Fixture, name: string) {
   call.end();
   let workerId: bigint | undefined;
   for await (const { lastBlockWorkerId } of call.responses) workerId = lastBlockWorkerId;
-  return { bytes: readFileSync(join(fixture.ufsFolder, name)), workerId };
+  return { bytes: readFileSync(join(fixture.ufsFolder, STAGING_NAME)), workerId };
 }
 
 test("a file for the under store is cached in the blocks that its client names", () =>
   withWorker(async (fixture) => {
-    const { bytes, workerId } = await write(fixture, "f");
+    const { bytes, workerId } = await write(fixture);
     assert.ok(bytes.equals(content));
     assert.equal(workerId, fixture.worker.status().workerId);
     // The client tells the masters of the last one.
@@ -65,14 +66,14 @@ test("a block that cannot be cached fails no write to the under store", async ()
   };
   await withWorker(async (fixture) => {
     refuse(fixture);
-    const { bytes, workerId } = await write(fixture, "f");
+    const { bytes, workerId } = await write(fixture);
     assert.ok(bytes.equals(content));
     assert.equal(workerId, undefined);
     assert.equal(fixture.worker.status().blockCount, 1);
   });
   await withWorker(
     async (fixture) => {
-      assert.ok((await write(fixture, "f")).bytes.equals(content));
+      assert.ok((await write(fixture)).bytes.equals(content));
       assert.equal(fixture.worker.status().tiers[0]?.usedBytes, 0);
     },
     { quotaBytes: CHUNK_BYTES },
@@ -82,7 +83,7 @@ test("a block that cannot be cached fails no write to the under store", async ()
 test("a write that is given up leaves neither file nor blocks", () =>
   withWorker(async (fixture) => {
     const { worker } = fixture;
-    const call = await begin(fixture, "f");
+    const call = await begin(fixture);
     call.send({ command: { type: 0, id: id(0) } });
     call.send({ chunk: { data: content.subarray(0, CHUNK_BYTES) } });
     call.end();
@@ -98,7 +99,7 @@ test("a write that is given up leaves neither file nor blocks", () =>
 test("a write that is sent again finds the blocks that were finished before", () =>
   withWorker(async (fixture) => {
     const { channel, worker } = fixture;
-    const call = await begin(fixture, "f");
+    const call = await begin(fixture);
     call.send({ command: { type: 0, id: id(0) } });
     for (let at = 0; at < BLOCK_BYTES; at += CHUNK_BYTES)
       call.send({ chunk: { data: content.subarray(at, at + CHUNK_BYTES) } });
@@ -111,7 +112,7 @@ test("a write that is sent again finds the blocks that were finished before", ()
       { status: "CANCELLED" },
     );
     assert.equal(worker.status().blockCount, 1);
-    await write(fixture, "f");
+    await write(fixture);
     assert.equal(worker.status().blockCount, lengths.length);
     await channel.unary(BlockWorker.methods.RemoveBlock, { blockId: id(0) });
     assert.equal(worker.status().tiers[0]?.usedBytes, content.length - BLOCK_BYTES);
@@ -121,7 +122,7 @@ for (const chunks of [["small"], ["in ", "two"]])
   test(`a small file is packed only if it comes as one chunk (${chunks.length})`, () =>
     withWorker(async (fixture) => {
       const text = chunks.join("");
-      const call = await begin(fixture, "f");
+      const call = await begin(fixture);
       call.send({ command: { type: 0, id: id(0), spaceToReserve: BLOCK_BYTES } });
       for (const chunk of chunks) call.send({ chunk: { data: Buffer.from(chunk) } });
       call.send({ commitLength: text.length, isWithFile: true });

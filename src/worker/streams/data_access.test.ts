@@ -56,6 +56,17 @@ test("a refusal is not remembered", async () => {
   await assert.rejects(checked.read({ caller: null, isMember: false }, BLOCK, null), refused);
 });
 
+test("a check that cannot be made refuses the access", async () => {
+  for (const status of ["UNIMPLEMENTED", "UNAVAILABLE", "INTERNAL"] as const) {
+    const { checked, master } = access();
+    master.reply = () => Promise.reject(new RockpoolError(status, "no answer"));
+    await assert.rejects(checked.read(ann, BLOCK, null), { status });
+    await assert.rejects(checked.write(ann, BLOCK), { status });
+    await assert.rejects(checked.writeToStore(ann, "/ufs/file"), { status });
+    await assert.rejects(checked.administer(ann), { status });
+  }
+});
+
 test("members of the cluster are not asked about", async () => {
   const { asked, checked } = access();
   await checked.read({ ...bob, isMember: true }, BLOCK, null);

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { ignoring, isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, fileIdOfBlock, sequenceOf } from "../../base/common/ids.ts";
 import { mark } from "../../base/common/marks.ts";
 import type { World } from "../../base/world/ports.ts";
@@ -29,7 +29,7 @@ type Who = Pick<CallContext, "caller" | "isMember">;
 /** One that comes from a grant tells the place of that block alone. */
 type Consent = CheckUserResponse & { readonly grantedId?: BlockId };
 
-/** All methods throw RockpoolError PERMISSION_DENIED. */
+/** All methods throw RockpoolError PERMISSION_DENIED, or the error that prevented the check. */
 export interface DataAccess {
   /**
    * @param ufs where the client says that the block is; null when it must be cached
@@ -131,9 +131,7 @@ export class CheckedAccess implements DataAccess {
   ): Promise<CheckUserResponse> {
     if (isMember) return NOWHERE;
     const request = { user: caller?.user ?? "", groups: caller?.groups ?? [], ...about };
-    const answer = this.#calls.unary(UserRights.methods.Check, request);
-    // Masters of older versions are not asked, during an update of the cluster.
-    return (await answer.catch(ignoring("UNIMPLEMENTED"))) ?? NOWHERE;
+    return this.#calls.unary(UserRights.methods.Check, request);
   }
 }
 
@@ -153,12 +151,11 @@ function fileIsGone(error: unknown): never {
 
 type Place = Pick<OpenUfsBlockOptions, "ufsPath" | "offsetInFile">;
 
-/** Where a block is in the under store; empty when the master is too old to say it. */
-function placeOf(blockId: BlockId, { ufsPath, blockBytes = 0 }: CheckUserResponse): Partial<Place> {
-  return ufsPath === undefined ? {} : { ufsPath, offsetInFile: sequenceOf(blockId) * blockBytes };
+/** Where a block is in the under store. */
+function placeOf(blockId: BlockId, { ufsPath = "", blockBytes = 0 }: CheckUserResponse): Place {
+  return { ufsPath, offsetInFile: sequenceOf(blockId) * blockBytes };
 }
 
-function isAt({ ufsPath, offsetInFile = 0 }: Place, place: Partial<Place>): boolean {
-  if (place.ufsPath === undefined) return true;
+function isAt({ ufsPath, offsetInFile = 0 }: Place, place: Place): boolean {
   return ufsPath === place.ufsPath && offsetInFile === place.offsetInFile;
 }

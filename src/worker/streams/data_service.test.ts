@@ -6,19 +6,20 @@ import { test } from "node:test";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import { CHUNK_BYTES, PAGE_BYTES, READ_WINDOW_BYTES } from "../../base/common/limits.ts";
+import { stagingPathIn } from "../../base/common/staging.ts";
 import type {
   ReadRequestInit,
   WriteRequestCommandInit,
   WriteResponse,
 } from "../../network/proto/gen/block_worker.ts";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
-import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
 import type { RpcChannel } from "../../network/rpc/channel.ts";
 import { openChannel } from "../../network/rpc/channel.ts";
 import type { MethodShape } from "../../network/rpc/service.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import type { Fixture } from "../worker_fixture.ts";
-import { until, withWorker } from "../worker_fixture.ts";
+import { stageFile, until, withWorker } from "../worker_fixture.ts";
+import { STAGING_NAME } from "./block_calls_fixture.ts";
 
 const methods = BlockWorker.methods;
 const rawRead: MethodShape<ReadRequestInit, Uint8Array> = {
@@ -141,7 +142,7 @@ test("WriteBlock: a half-close alone does not commit if the client announced an 
     const { channel, worker, ufsFolder } = fixture;
     await mkdir(ufsFolder, { recursive: true });
     const bytes = pattern(1000, 1);
-    const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/new`, mountId: 1n };
+    const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/${STAGING_NAME}`, mountId: 1n };
     for (const command of [{ id: id(1) }, { type: 1 as const, id: -1n, createUfsFileOptions }]) {
       const given = async (...last: { flush?: boolean; commitLength?: number }[]) => {
         const call = await channel.bidi(writeBlockShape);
@@ -158,7 +159,7 @@ test("WriteBlock: a half-close alone does not commit if the client announced an 
       assert.deepEqual([temps(fixture), worker.status().blockCount], [[], 0]);
       assert.deepEqual(readdirSync(ufsFolder), []);
       await given({ commitLength: 1000 });
-      if (command.id === -1n) assert.deepEqual(readFileSync(join(ufsFolder, "new")), bytes);
+      if (command.id === -1n) assert.deepEqual(readFileSync(join(ufsFolder, STAGING_NAME)), bytes);
       else assert.deepEqual(await read(channel, whole(id(1), 1000)), bytes);
       if (command.id !== -1n) await channel.unary(methods.RemoveBlock, { blockId: id(1) });
     }
@@ -427,28 +428,35 @@ test("ReadBlock from the UFS without room passes the bytes on; a file that becam
     { quotaBytes: 10_000 },
   ));
 
-test("WriteBlock UFS_FILE writes below the mount's root only, and visibly only when complete", () =>
+test("WriteBlock UFS_FILE stages below the mount's root only, and visibly only when complete", () =>
   withWorker(async (fixture) => {
     const { channel, master, ufsFolder } = fixture;
     const bytes = pattern(3 * CHUNK_BYTES + 5, 8);
-    const options = { ufsPath: `file://${ufsFolder}/a/b/f`, mountId: 1n, mode: 0o4640 };
+    const [first, next] = [1, 2].map((n) =>
+      stagingPathIn(ufsFolder, "0123456789abcdef", fileIdOfBlock(id(n))),
+    );
+    const options = { ufsPath: `file://${first}`, mountId: 1n, mode: 0o4640 };
     const command = { type: 1 as const, id: -1n, createUfsFileOptions: options };
     const responses = await write(channel, command, bytes);
     assert.equal(responses.at(-1)?.offset, bytes.length);
-    assert.deepEqual(readFileSync(join(ufsFolder, "a/b/f")), bytes);
-    assert.equal(statSync(join(ufsFolder, "a/b/f")).mode & 0o7777, 0o640);
+    assert.deepEqual(readFileSync(first ?? ""), bytes);
+    assert.equal(statSync(first ?? "").mode & 0o7777, 0o640);
     assert.deepEqual(master.commits, []);
 
     const call = await channel.bidi(methods.WriteBlock);
-    const second = { ...options, ufsPath: `file://${ufsFolder}/g` };
+    const second = { ...options, ufsPath: `file://${next}` };
     call.send({ command: { ...command, createUfsFileOptions: second } });
     call.send({ chunk: { data: bytes.subarray(0, 1000) } });
     call.send({ command: { ...command, offset: 1000, flush: true } });
     await call.responses.next();
-    assert.equal(existsSync(join(ufsFolder, "g")), false);
+    assert.equal(existsSync(next ?? ""), false);
     call.cancel();
     await until(() => readdirSync(ufsFolder).length === 1);
 
+    const final = { ...options, ufsPath: `file://${ufsFolder}/final` };
+    await assert.rejects(write(channel, { ...command, createUfsFileOptions: final }, bytes), {
+      status: "NOT_FOUND",
+    });
     for (const ufsPath of [
       `file://${fixture.folder}/elsewhere`,
       `file://${ufsFolder}/../elsewhere`,
@@ -554,7 +562,7 @@ test("Cache fetches from another worker or the UFS, in the background and once",
     assert.equal(worker.status().blockCount, 0);
   }));
 
-test("PersistFile writes the blocks in order, from this and other workers, and can be repeated", () =>
+test("StageFile writes the blocks in order, from this and other workers, and can be repeated", () =>
   withWorker(async (fixture) => {
     const { channel, master, ufsFolder } = fixture;
     const peer = await fixture.startPeer();
@@ -569,7 +577,7 @@ test("PersistFile writes the blocks in order, from this and other workers, and c
       mode: 0o600,
       mountId: 1n,
     };
-    const persist = () => channel.unary(WorkerControl.methods.PersistFile, request);
+    const persist = () => stageFile(channel, request);
     const lengthBytes = parts.reduce((sum, part) => sum + part.length, 0);
     for (const answer of await Promise.all([persist(), persist()])) {
       assert.equal(answer.length, lengthBytes);
@@ -578,11 +586,11 @@ test("PersistFile writes the blocks in order, from this and other workers, and c
     assert.equal((await persist()).length, lengthBytes);
     assert.deepEqual(readFileSync(join(ufsFolder, ".tmp")), Buffer.concat(parts));
     const gone = { ...request, blocks: [{ blockId: id(9), length: 5 }] };
-    await assert.rejects(channel.unary(WorkerControl.methods.PersistFile, gone), {
+    await assert.rejects(stageFile(channel, gone), {
       status: "DATA_LOSS",
     });
     const empty = { ...request, tempUfsPath: `file://${ufsFolder}/empty`, blocks: [] };
-    assert.equal((await channel.unary(WorkerControl.methods.PersistFile, empty)).length, 0);
+    assert.equal((await stageFile(channel, empty)).length, 0);
     assert.equal(statSync(join(ufsFolder, "empty")).size, 0);
   }));
 

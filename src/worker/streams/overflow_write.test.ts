@@ -7,12 +7,12 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { BlockWorker, RequestType } from "../../network/proto/gen/block_worker.ts";
-import { HeldBlocks, WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
+import { HeldBlocks } from "../../network/proto/gen/rockpool_internal.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { noteRow } from "../store/overflow/overflow_notes.ts";
-import { type Fixture, until, withWorker } from "../worker_fixture.ts";
+import { type Fixture, stageFile, until, withWorker } from "../worker_fixture.ts";
 import { readBlock, writeBlock, writeLast } from "./block_calls_fixture.ts";
 
 const blockId = blockIdOf(1n, 0);
@@ -205,7 +205,7 @@ test("a block that cannot be read from the under store is persisted from another
   withSmallCache(async (fixture) => {
     await writeBlock(fixture.channel, COMMAND, bytes);
     for (const path of hidden(fixture)) rmSync(path);
-    const persisted = fixture.channel.unary(WorkerControl.methods.PersistFile, {
+    const persisted = stageFile(fixture.channel, {
       ...{ fileId: 1n, mountId: 1n, tempUfsPath: join(fixture.ufsFolder, "file") },
       blocks: [{ blockId, length: bytes.length }],
     });

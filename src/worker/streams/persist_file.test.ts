@@ -2,18 +2,17 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
-import { WorkerControl } from "../../network/proto/gen/rockpool_internal.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
-import { until, withWorker } from "../worker_fixture.ts";
+import { stageFile, until, withWorker } from "../worker_fixture.ts";
 
 test("a file counts as being persisted until it is in the under store", () =>
   withWorker(async ({ channel, master, ufsFolder, worker }) => {
     const active = () => worker.status().counters.persistsActive;
     const tempUfsPath = `file://${ufsFolder}/.tmp`;
     master.isLeader = false; // the worker asks for the mount until one leads
-    const done = channel.unary(WorkerControl.methods.PersistFile, {
+    const done = stageFile(channel, {
       ...{ fileId: 1n, tempUfsPath, blocks: [], mountId: 1n },
     });
     await until(() => active() === 1);
@@ -34,8 +33,7 @@ test("the master hears whether a refusal is about the file, or about all calls f
   await withWorker(
     async ({ channel, ufsFolder }) => {
       const request = { fileId: 1n, tempUfsPath: `file://${ufsFolder}/.tmp`, blocks: [] };
-      const persist = () =>
-        channel.unary(WorkerControl.methods.PersistFile, { ...request, mountId: 1n });
+      const persist = () => stageFile(channel, { ...request, mountId: 1n });
       await assert.rejects(persist(), { status: "ABORTED", message: /ExpiredToken/ });
       isPassing = false;
       await assert.rejects(persist(), { status: "PERMISSION_DENIED" });
@@ -58,7 +56,7 @@ test("files and blocks of a store that hangs do not hold up those of another one
     async ({ channel, master, folder, ufsFolder }) => {
       master.mounts.set(2n, { uri: `file://${folder}/dead`, isReadOnly: false });
       const persist = (mountId: bigint, tempUfsPath: string) =>
-        channel.unary(WorkerControl.methods.PersistFile, {
+        stageFile(channel, {
           ...{ fileId: 1n, tempUfsPath, blocks: [], mountId },
         });
       const cache = (blockId: bigint, mountId: bigint, ufsPath: string) =>

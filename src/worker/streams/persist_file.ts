@@ -18,7 +18,7 @@ import type {
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
-import type { UfsPrefix, UfsStaging, UfsStagingWriter } from "../../ufs/under_file_system.ts";
+import type { UfsPrefix, UfsStagingWriter } from "../../ufs/under_file_system.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import type { Mounts } from "./mounts.ts";
 import type { WholeBlockDeps } from "./whole_block.ts";
@@ -51,7 +51,6 @@ export type Run = {
   /** See `UfsStaging.obsolete`. */
   readonly obsolete: AbortController;
 };
-type Options = Pick<UfsStaging, "isHeld" | "obsolete">;
 
 export class Persister {
   readonly #deps: PersistDeps;
@@ -70,7 +69,7 @@ export class Persister {
    * @throws RockpoolError DATA_LOSS when no worker has an undamaged copy of a block; ABORTED when
    * the under store takes no file at all for now; its other errors
    */
-  stage(request: PersistFileRequest, isHeld: boolean): Run {
+  stage(request: PersistFileRequest): Run {
     const { mountId } = request;
     const key = `${mountId} ${request.tempUfsPath}`;
     const known = this.#running.get(key);
@@ -86,7 +85,7 @@ export class Persister {
     counters.persistsActive++;
     this.#counts.set(mountId, count + 1);
     const obsolete = new AbortController();
-    const staged = this.#persist(request, { isHeld, obsolete: obsolete.signal })
+    const staged = this.#persist(request, obsolete.signal)
       .catch(withoutBlame)
       .finally(() => {
         counters.persistsActive--;
@@ -110,10 +109,10 @@ export class Persister {
     else this.#counts.delete(mountId);
   }
 
-  async #persist(request: PersistFileRequest, options: Options): Promise<Staged> {
+  async #persist(request: PersistFileRequest, obsolete: AbortSignal): Promise<Staged> {
     const { fileId, tempUfsPath, blocks } = request;
     const length = lengthOf(request);
-    const writer = await this.#open(request, options);
+    const writer = await this.#open(request, obsolete);
     const staged = await this.#write(writer, request).catch(async (error: unknown) => {
       await writer.abort();
       throw error;
@@ -131,7 +130,7 @@ export class Persister {
     return staged;
   }
 
-  async #open(request: PersistFileRequest, options: Options): Promise<UfsStagingWriter> {
+  async #open(request: PersistFileRequest, obsolete: AbortSignal): Promise<UfsStagingWriter> {
     const lengthBytes = lengthOf(request);
     const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
     const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
@@ -142,7 +141,8 @@ export class Persister {
       this.#uploads.delete(key);
       if (abandoned !== undefined) await Promise.allSettled([objects.discard(abandoned)]);
       return objects.stage(path, {
-        ...options,
+        isHeld: true,
+        obsolete,
         key,
         headers: () => object.headers,
         target: () => this.#targetOf(mountId, ufsPath),
@@ -202,17 +202,13 @@ function prefixOf(version: StoredPrefix, blocks: PersistFileRequest["blocks"]): 
   return { version, lengthBytes: version.isWhole ? version.lengthBytes : lengthOf(stored) };
 }
 
-/** @param isHeld the bytes stay here, and need no receipt */
-export function responseOf(
-  request: PersistFileRequest,
-  staged: Staged,
-  isHeld = false,
-): PersistFileResponse {
+export function responseOf(request: PersistFileRequest, staged: Staged): PersistFileResponse {
   const length = lengthOf(request);
   if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
-  const receipt = isHeld
-    ? undefined
-    : encodeReceipt({ fileId: request.fileId, lengthBytes: length, staged });
-  // A leader of an older build that takes over recognizes the object only by its fingerprint.
+  // The bytes of a small object stay here, and need no receipt.
+  const receipt =
+    staged.kind === "inline"
+      ? undefined
+      : encodeReceipt({ fileId: request.fileId, lengthBytes: length, staged });
   return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
 }

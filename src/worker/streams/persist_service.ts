@@ -36,11 +36,8 @@ export type PersistServiceDeps = {
 };
 
 export function persistMethods(deps: PersistServiceDeps): Method[] {
-  const { PersistFile, StageFile, ProbeStore } = WorkerControl.methods;
+  const { StageFile, ProbeStore } = WorkerControl.methods;
   return [
-    unary(PersistFile, async (file) =>
-      responseOf(file, await deps.persister.stage(file, false).staged),
-    ),
     bidi(StageFile, (requests, out, { signal }) =>
       new Staging(deps, out, signal).serve(requests[Symbol.asyncIterator]()),
     ),
@@ -75,7 +72,7 @@ class Staging {
     if (given === undefined) throw invalid("The first message must name the file");
     // The memory of a message is reused for the next one.
     const file = { ...given, content: given.content && Buffer.from(given.content) };
-    const run = this.#deps.persister.stage(file, true);
+    const run = this.#deps.persister.stage(file);
     const follow = async () => {
       for (let request = await next(); request !== undefined; request = await next()) {
         if (request.isObsolete) run.obsolete.abort(mustResend("The upload is obsolete"));
@@ -86,7 +83,7 @@ class Staging {
     const report = async () => {
       const staged = await run.staged;
       const isHeld = staged.kind === "inline";
-      this.#answer({ staged: responseOf(file, staged, isHeld), isHeld });
+      this.#answer({ staged: responseOf(file, staged), isHeld });
       if (!isHeld) return;
       this.#held = staged.bytes;
       await following.finally(this.#deps.persister.hold(file.mountId));

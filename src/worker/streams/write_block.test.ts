@@ -87,7 +87,7 @@ test("a block stays when it is unknown whether the master took it, and goes when
       assert.equal(worker.status().blockCount, count);
       if (count === 0) continue;
       master.onCommit = () => {};
-      await write(channel, bytes, false);
+      await write(channel, bytes, true);
       await channel.unary(BlockWorker.methods.RemoveBlock, { blockId: id });
     }
   }));

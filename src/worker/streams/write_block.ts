@@ -54,7 +54,7 @@ export type WriteDeps = Metered & {
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly clock: Clock;
-  readonly committer: Pick<Committer, "commitWritten" | "commitThroughClient" | "isInDoubt">;
+  readonly committer: Pick<Committer, "commitWritten" | "commitThroughClient">;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
   readonly counters: WorkerCounters;
@@ -78,7 +78,6 @@ function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
   return {
     ...deps,
     committer: {
-      isInDoubt: (blockId) => committer.isInDoubt(blockId),
       commitThroughClient: (...block) => committer.commitThroughClient(...block),
       commitWritten: async (blockId, lengthBytes, isWithFile) => {
         if (!isWithFile) await committer.commitWritten(blockId, lengthBytes, false);
@@ -215,9 +214,7 @@ async function openSink(
   if (command === undefined)
     throw new RockpoolError("INVALID_ARGUMENT", "A write begins with a command, not with bytes");
   const type = command.type ?? RequestType.ALLUXIO_BLOCK;
-  // Clients of the first release do not say that they repeat a write.
-  const isKnown = isRepeat || deps.committer.isInDoubt((command.id ?? -1n) as BlockId);
-  const known = () => (isKnown ? openKnownBlock(command, deps) : null);
+  const known = () => (isRepeat ? openKnownBlock(command, deps) : null);
   switch (type) {
     case RequestType.ALLUXIO_BLOCK:
     case RequestType.UFS_FALLBACK_BLOCK:

@@ -9,7 +9,7 @@ import { decodeReceipt } from "../../base/common/staging.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { withWorker } from "../worker_fixture.ts";
-import { writeBlock } from "./block_calls_fixture.ts";
+import { STAGING_NAME, writeBlock } from "./block_calls_fixture.ts";
 
 test("bytes are staged again after a lost reply, and in the mount's root if their directory is gone", () =>
   withWorker(async ({ channel, ufsFolder }) => {
@@ -38,7 +38,7 @@ test("a full under store is told apart from a full worker", (t) =>
     t.mock.method(LocalUnderFileSystem.prototype, "create", async () => {
       throw new RockpoolError("RESOURCE_EXHAUSTED", "ENOSPC");
     });
-    const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/f`, mountId: 1n };
+    const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/${STAGING_NAME}`, mountId: 1n };
     const call = await channel.bidi(writeBlockShape);
     call.send({ command: { type: 1, id: -1n, createUfsFileOptions } });
     call.end();
@@ -51,7 +51,6 @@ test("percent signs of an error are doubled only for Alluxio's client, which for
   withWorker(async ({ channel, ufsFolder }) => {
     const createUfsFileOptions = { ufsPath: `${ufsFolder}/ts=10%3A00`, mountId: 1n };
     const command = { type: 1 as const, id: -1n, createUfsFileOptions };
-    await writeBlock(channel, command, Buffer.of(1));
     await assert.rejects(writeBlock(channel, command, Buffer.of(1)), /ts=10%3A00/);
     const call = await channel.bidi(writeBlockShape);
     call.send({ command });

@@ -4,7 +4,6 @@
  * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
-import { cannotEncrypt, SSE_S3, usesKms } from "../../base/common/encryption.ts";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { markFullStore } from "../../base/common/full_store.ts";
 import type { NewHeaders } from "../../base/common/object_headers.ts";
@@ -15,6 +14,7 @@ import {
   type StagingWriter,
   stagingPathIn,
 } from "../../base/common/staging.ts";
+import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type {
   WriteRequestCommand,
@@ -61,15 +61,13 @@ export async function openUfsSink(
   const { ufs, path } = location;
   // Without the bits that let others run a program as its owner.
   const rights = { owner, group, mode: mode & 0o777 };
-  const asked = options?.encryption ?? (options?.isEncrypted === true ? SSE_S3 : undefined);
+  const asked = options?.encryption;
   let headers: NewHeaders | undefined;
   /** @throws RockpoolError unless the leader confirms that the file is still being written */
   const target = async () => {
     const writtenFileId = id === -1n ? undefined : id;
     const request = { user, ufsPath, isWrite: true, isCommit: true, writtenFileId };
     const file = await leaderCalls.unary(UserRights.methods.Check, request);
-    if (asked && usesKms(asked) && ufs.capabilities.objects && file.keepsEncryption !== true)
-      throw cannotEncrypt(asked, "the leader has an older release. Upgrade all masters");
     ({ headers } = file);
     return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
   };
@@ -79,17 +77,15 @@ export async function openUfsSink(
   };
   const encryption = asked && { asked, onConfirmed };
   const name = parseStagingPath(path);
-  const open = async () => {
-    if (name === null) return asStaging(await ufs.create(path, rights));
-    return (
-      ufs.capabilities.objects?.stage(path, {
-        key: name.key,
-        target,
-        encryption,
-        headers: () => headers,
-      }) ?? stageFile(location, name, rights)
-    );
-  };
+  // Only the leader gives a file its final name.
+  if (name === null) throw notTheWrittenFile(ufsPath ?? "");
+  const open = async () =>
+    ufs.capabilities.objects?.stage(path, {
+      key: name.key,
+      target,
+      encryption,
+      headers: () => headers,
+    }) ?? stageFile(location, name, rights);
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
   const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;
   const writer = await open().catch(refuse);
@@ -104,18 +100,14 @@ export async function openUfsSink(
     },
     flush: async () => {},
     commit: async () => {
-      // A file opened before the masters' upgrade has no lease, and goes to its final name.
-      if (name === null) await target();
       const staged = await writer.finish().catch(refuse);
       isOver = true;
-      const fingerprint = staged.kind === "file" ? staged.fingerprint : "";
-      const receipt = name && encodeReceipt({ fileId: name.fileId, lengthBytes, staged });
+      const receipt = encodeReceipt({ fileId: name.fileId, lengthBytes, staged });
       // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
-      if (name && receipt && id !== name.fileId && staged.kind !== "file")
-        receipts.set(name.fileId, receipt);
+      if (id !== name.fileId && staged.kind !== "file") receipts.set(name.fileId, receipt);
       return {
         offset: lengthBytes,
-        contentHash: receipt ?? fingerprint,
+        contentHash: receipt,
         encryption: confirmed,
         ...(asked && { isEncryptionPassedOn: true }),
       };

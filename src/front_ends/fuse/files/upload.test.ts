@@ -27,7 +27,7 @@ async function begin() {
   const status = { id: 1n, path: "/f", blockSizeBytes: CHUNK_BYTES } as FileStatus;
   const out = new FileOutStream(
     context as ClientContext,
-    { status, lease: "named", firstBlockId: 0n, quotaLeftBytes: 0 },
+    { status, isNamed: true, firstBlockId: 0n, quotaLeftBytes: 0 },
     { writeType: "MUST_CACHE", persistWaitMs: 0, signal: null },
   );
   const files = { guarded: () => ({ createFile: async () => out }) } as unknown as FileSystem;

@@ -102,10 +102,7 @@ export type PersistSchedulerOptions = {
   readonly pollMs: number;
 };
 
-/**
- * With eight slots, these take half of a worker's connections to a bucket. Workers of 0.6.0 refuse
- * more.
- */
+/** With eight slots, these take half of a worker's connections to a bucket. */
 const SMALL_OBJECTS_PER_SLOT = 4;
 
 const RETRY = { minMs: 1000, maxMs: 3_600_000 };

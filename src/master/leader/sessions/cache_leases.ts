@@ -33,9 +33,9 @@ type Watch = {
   readonly paths: Path[];
   endMs: number;
   isOfLease?: boolean;
-  rows?: Rows | undefined;
+  rows?: Rows;
 };
-/** The rows of a directory that a client may hold. Without them, a change recalls all pages. */
+/** The rows of a directory that a client may hold. */
 type Rows = {
   /** No page covers a child with a greater id, which new files have. */
   newestId: bigint;
@@ -46,7 +46,6 @@ type Rows = {
   announced?: { readonly names: Set<string>; readonly pageStamp: number };
 };
 export type PageWatch = {
-  readonly recallsNames: boolean;
   /** The stamp of a page that proves all names missing. */
   readonly emptyAt?: number | undefined;
 };
@@ -146,12 +145,10 @@ export class CacheLeases {
     }
     const directory = chain.at(-1);
     if (pages === undefined || directory === undefined) return;
-    const isNew = !cache.watches.has(childrenOf(directory.id));
     const watch = add(childrenOf(directory.id), directory, pagesOf(path));
-    if (!pages.recallsNames) watch.rows = undefined;
-    else if (isNew) watch.rows = { newestId: -1n, recalled: new Set(), recalledMax: 0 };
-    watch.rows?.recalled.delete(LISTING);
-    if (watch.rows === undefined || pages.emptyAt === undefined) return;
+    watch.rows ??= { newestId: -1n, recalled: new Set(), recalledMax: 0 };
+    watch.rows.recalled.delete(LISTING);
+    if (pages.emptyAt === undefined) return;
     const pageStamp = Math.max(pages.emptyAt, watch.rows.announced?.pageStamp ?? 0);
     watch.rows.announced = { names: new Set(), pageStamp };
   }

@@ -197,32 +197,25 @@ test("entries and rows keep their format", () => {
   assert.equal(lines.join(""), readFileSync("test/fixtures/sessions-v1.hex", "utf8"));
 });
 
-test("a change recalls its name, or all pages of a client that knows no such recall", async () => {
+test("a change recalls its name, and a burst of changes all pages", async () => {
   const { master } = await start();
   const { fileSystem, world } = master;
   for (let name = 1000; name < 2000; name++) master.put(`set/${name}`);
-  for (const sessionId of [A, B]) {
-    const watch = { sessionId, durationMs: 600_000 };
-    const page = { watch, startAfter: "", recallsNames: sessionId === A };
-    await fileSystem.leaseDirectory(root, at("/set"), { ...page, purpose: "listing" });
-    await fileSystem.leaseDirectory(root, at("/set"), {
-      ...page,
-      purpose: "renewal",
-      recallsNames: true,
-    });
-    await beat(master, sessionId);
-  }
+  const page = { watch: { sessionId: A, durationMs: 600_000 }, startAfter: "" };
+  await fileSystem.leaseDirectory(root, at("/set"), { ...page, purpose: "listing" });
+  await fileSystem.leaseDirectory(root, at("/set"), { ...page, purpose: "renewal" });
+  await beat(master, A);
   const recallsOf = async (change: () => Promise<unknown>) => {
     world.pass(CACHE_LEASE_MS);
     await change();
-    return [await beat(master, A), await beat(master, B)];
+    return beat(master, A);
   };
   const create = (name: string) => fileSystem.createFile(root, at(`/set/${name}`), CREATE_FILE);
   const unload = (name: number) =>
     fileSystem.remove(root, at(`/set/${name}`), { ...REMOVE, isAlluxioOnly: true });
-  assert.deepEqual(await recallsOf(() => create("a")), [["/set/./."], ["/set/."]]);
-  assert.deepEqual(await recallsOf(() => create("b")), [[], []]);
+  assert.deepEqual(await recallsOf(() => create("a")), ["/set/./."]);
+  assert.deepEqual(await recallsOf(() => create("b")), []);
   for (let name = 1001; name < 1064; name++)
-    assert.deepEqual(await recallsOf(() => unload(name)), [[`/set/./${name}`], []]);
-  assert.deepEqual(await recallsOf(() => unload(1064)), [["/set/."], []]);
+    assert.deepEqual(await recallsOf(() => unload(name)), [`/set/./${name}`]);
+  assert.deepEqual(await recallsOf(() => unload(1064)), ["/set/."]);
 });

@@ -149,7 +149,7 @@ async function leasingMaster() {
   const master = await walkingMaster();
   await master.sessions.open(root, { sessionId: 1n, label: "host", timeoutMs: 600_000 });
   const watch = { sessionId: 1n, durationMs: 600_000 };
-  const options = { watch, startAfter: "", purpose: "ahead", recallsNames: true } as const;
+  const options = { watch, startAfter: "", purpose: "ahead" } as const;
   const leaseAhead = (path: string, call = walker) =>
     master.fileSystem.leaseDirectory(call, at(path), options);
   const { children, isListed, aheadMs = 0 } = await leaseAhead("/t/d13");

@@ -126,7 +126,10 @@ test("symbolic links are followed to readable files within the namespace, and no
   await symlink("directory/../directory/f", "/link");
   assert.deepEqual((await open("/link", alice)).blocks, (await open("/d/f")).blocks);
   const kept = await open("/link", { links: "kept", ...root });
-  assert.deepEqual([kept.lengthBytes, kept.xattr["rockpool.link"]], [0, kept.posix?.linkTarget]);
+  assert.deepEqual(
+    [kept.lengthBytes, Buffer.from(kept.posix?.linkTarget ?? [])],
+    [0, Buffer.from("directory/../directory/f")],
+  );
   await assert.rejects(open("/link", { links: "refused", ...root }), /symbolic link/);
   await posix.setAttributes(root, at("/d"), { mode: 0o700 });
   await assert.rejects(open("/link", alice), /symbolic link/);

@@ -274,7 +274,6 @@ export class WorkerHealth {
     const { calls, world, isServing } = this.#parts;
     const others = (isServing() ? this.#live() : [])
       .filter(({ address, isSilent }) => !isSilent && address.host !== suspect.host)
-      .filter(({ id }) => this.#checksOf(id).condition !== null) // older workers cannot probe
       .map(({ id, address }) => {
         const rank = this.#checksOf(id).faults().length + world.random.uint32() / 2 ** 32;
         return { address, rank };

@@ -18,8 +18,7 @@ export async function healthIfOffered(files: FileSystem): Promise<HealthReport |
   try {
     return await files.admin.health();
   } catch (error) {
-    const refusals = ["PERMISSION_DENIED", "UNIMPLEMENTED", "INVALID_ARGUMENT"] as const;
-    if (refusals.some((status) => isRockpoolError(error, status))) return null;
+    if (isRockpoolError(error, "PERMISSION_DENIED")) return null;
     throw error;
   }
 }

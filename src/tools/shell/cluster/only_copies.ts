@@ -41,13 +41,6 @@ export async function untilStored(
   for (let toldCount = 0; ; ) {
     const askedMs = performance.now();
     const found = await files.admin.onlyCopiesAt(worker);
-    if (found === null) {
-      await say(
-        console,
-        `The masters run an older version, which cannot tell whether files are only on worker ${name}. Make sure that \`fs ls -R /\` shows none as TO_BE_PERSISTED before you remove it.`,
-      );
-      return { reason: null, warnings: [] };
-    }
     const { waitingCount } = found;
     const nowMs = performance.now();
     if (waitingCount === 0 || nowMs > untilMs) {

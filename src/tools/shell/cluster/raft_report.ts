@@ -11,7 +11,7 @@
 
 import { formatSize } from "../../../base/common/units.ts";
 import type { JournalView, MasterAnswer } from "../../../client/admin/journal_admin.ts";
-import { isReady, isShared, neededCount } from "../../../client/admin/master_group.ts";
+import { isReady, neededCount } from "../../../client/admin/master_group.ts";
 import type { RaftMember, RaftReport } from "../../../network/proto/gen/rockpool_internal.ts";
 
 const HEADER = [
@@ -39,7 +39,7 @@ function stateOf(member: RaftMember | undefined, report: RaftReport | null): str
   if (member?.trouble === "cutOff") return "cannot read";
   if (member?.trouble === "readOnly") return "cannot write";
   if (member?.trouble === "starting" || member?.trouble === "behind") return "catching up";
-  if (report.role === "candidate" && isShared(report)) return "taking over";
+  if (report.role === "candidate" && report.isShared === true) return "taking over";
   return report.isServing ? "serves" : report.role === "follower" ? "follows" : "no quorum";
 }
 
@@ -135,7 +135,7 @@ function verdict({ leader, members, answers }: JournalView): string {
     const spare = voters.length - down.length - needed;
     return `${voters.length - down.length} of ${voters.length} voters are up (${down.join(", ")} not): ${spare} more may be lost`;
   }
-  if (answers.some(({ report }) => report !== null && isShared(report)))
+  if (answers.some(({ report }) => report !== null && report.isShared === true))
     return "Nobody leads: check ZooKeeper and the journal's store; the logs of the masters say which fails";
   const needed = Math.floor(voters.length / 2) + 1;
   const hurt = answers.flatMap(({ report }) =>

@@ -45,7 +45,7 @@ async function search(target: Target, found: Found): Promise<void> {
 
 /** Another file has the name now. Fails if the wanted one has lost it in a conflict. */
 async function syncMoved({ files }: Target, wanted: FileStatus): Promise<void> {
-  const path = await files.sessions.pathOf(wanted).catch(ignoring("NOT_FOUND", "UNIMPLEMENTED"));
+  const path = await files.sessions.pathOf(wanted).catch(ignoring("NOT_FOUND"));
   if (path !== null) await files.getStatus(path, { awaitsPersist: true });
 }
 

@@ -21,8 +21,7 @@ import { ProfileSummary, processNameOf } from "./profile_summary.ts";
 const POLL_MS = 50;
 const INTERVAL_MS = 2000;
 const READ_BYTES = 1024 * 1024;
-const NOT_A_MOUNT =
-  "Name the top folder of a mount of version 0.5.0 or later: see rockpool fuse stat";
+const NOT_A_MOUNT = "Name the top folder of a mount: see rockpool fuse stat";
 const REMEDIES: Readonly<Record<string, string>> = {
   ENOENT: NOT_A_MOUNT,
   ENOTDIR: NOT_A_MOUNT,

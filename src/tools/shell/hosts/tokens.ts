@@ -60,18 +60,13 @@ async function hasCluster(session: Session): Promise<boolean> {
   return seen.some(({ leads, text }) => leads || /standby/.test(text));
 }
 
-/** Passes the change to the cluster. @returns null for clusters of older versions */
+/** Passes the change to the cluster. */
 async function inCluster<T>(
   session: Session,
   work: (tokens: Awaited<ReturnType<Session["files"]>>["tokens"]) => Promise<T>,
-): Promise<T | null> {
+): Promise<T> {
   session.limitTimeout(TIMEOUT_MS);
-  try {
-    return await work((await session.files()).tokens);
-  } catch (error) {
-    if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
-    throw error;
-  }
+  return work((await session.files()).tokens);
 }
 
 async function addToFile(session: Session, user: string, isReadOnly: boolean): Promise<string> {
@@ -216,10 +211,9 @@ async function removeFromCluster(
 ): Promise<number> {
   if (dialTls(session.configuration) === undefined) return 0;
   try {
-    const ended = await inCluster(session, async (tokens) =>
+    return await inCluster(session, async (tokens) =>
       ID.test(name) && (await tokens.remove(name)) ? 1 : tokens.removeOf(name),
     );
-    return ended ?? 0;
   } catch (error) {
     if (!isRockpoolError(error, "UNAVAILABLE") || !wasInFile) throw error;
     throw new RockpoolError(

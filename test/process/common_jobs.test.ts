@@ -1,5 +1,5 @@
 /**
- * Programs that were written for 0.2.0, and that 0.3.0 broke.
+ * Common jobs that a stricter rule for overwrites, deletes, links or headers would break.
  * @module
  */
 import assert from "node:assert/strict";
