@@ -173,9 +173,10 @@ class MountDaemon implements Daemon {
   async start() {
     const recovery = this.#recovery;
     if (recovery !== null) process.on(HANDOVER_SIGNAL, () => void this.#handOver(recovery));
+    const saved = recovery?.savedState() ?? null; // a state that is refused must stay as it is
     try {
-      const mainScript = fileURLToPath(new URL("main.js", this.#context.scriptFolder));
-      this.#started = this.#serve(recovery?.begin(mainScript) ?? null);
+      recovery?.begin(fileURLToPath(new URL("main.js", this.#context.scriptFolder)));
+      this.#started = this.#serve(saved);
       await this.#started;
       void this.#serveMetrics();
       return { path: this.#path, folder: this.#folder };

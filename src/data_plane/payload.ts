@@ -15,9 +15,6 @@ import { pageCountOf } from "../base/kernels/block_kernel.ts";
 import { copyOf } from "../base/kernels/copy_bytes.ts";
 import type { Arena } from "./arena.ts";
 
-// Node has it since 20.4. The bundler's `using` looks for this one otherwise.
-(Symbol as { dispose?: symbol }).dispose ??= Symbol.for("Symbol.dispose");
-
 export class Payload {
   readonly length: number;
   /** The CRC-32C of each page, counted from the first byte; null while they are not known. */

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -13,7 +14,8 @@ import { useMount } from "./mounted_cluster.ts";
 import { buildRelease, hasRelease } from "./released_build.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-const RELEASES = ["1cb65bf", "28799a2", "a99835b"];
+const RELEASES = ["3efe416"];
+const MIB = 1024 * 1024;
 
 /** Holds a lock and begins two files. When its input ends, it appends a removed file to both. */
 const PROGRAM = `
@@ -73,24 +75,39 @@ function takeOverFrom(release: string): void {
     for (const path of ["/new", "/rewritten"]) assert.equal(await text(path), "before after");
   });
 
-  test("refuses to take over while it could lose an open file", async () => {
-    const goBack = () =>
-      promisify(execFile)(process.execPath, [
-        buildRelease(release),
-        "fuse",
-        "restart",
-        logs(),
-        at("."),
-      ]);
+  test("takes the mount back, and hands it over again, with a large file open", async () => {
     const file = await mounted.open(at("/rewritten"), "w");
-    await file.write(Buffer.alloc(2 * 1024 * 1024));
-    await assert.rejects(goBack(), /this version can read/);
-    await file.close();
-    const log = await mounted.open(at("/new"), "r+");
-    await log.write("kept");
-    await goBack();
+    const expected = randomBytes(6 * MIB);
+    const write = (from: number, to: number) => file.write(expected, from, to - from, from);
+    const overwrite = (from: number) => {
+      expected.fill(7, from, from + 100);
+      return write(from, from + 100);
+    };
+    const restartWith = (cli: string) =>
+      promisify(execFile)(process.execPath, [cli, "fuse", "restart", logs(), at(".")]);
+    await write(0, 3 * MIB);
+    await overwrite(10);
+    await restartWith(buildRelease(release));
     assert.equal(await runsThisBuild(), false);
-    await log.close();
-    assert.equal(await text("/new"), "keptre after");
+    await write(3 * MIB, 5 * MIB);
+    await restartWith(resolve("dist/cli.cjs"));
+    assert.equal(await runsThisBuild(), true);
+    await write(5 * MIB, 6 * MIB);
+    await overwrite(MIB);
+    assert.equal(await text("/rewritten"), "before after");
+    await file.close();
+    assert.ok(expected.equals(await mounted.files.readFile("/rewritten")));
+  });
+
+  test("hands over a large file that it has streamed", async () => {
+    await remountWithRelease();
+    const expected = randomBytes(4 * MIB);
+    const file = await mounted.open(at("/streamed"), "w");
+    await file.write(expected.subarray(0, 3 * MIB));
+    const { exit, stderr } = await mounted.cluster.cli("fuse", "restart", logs(), at("."));
+    assert.equal(exit, 0, stderr);
+    await file.write(expected.subarray(3 * MIB));
+    await file.close();
+    assert.ok(expected.equals(await mounted.files.readFile("/streamed")));
   });
 }

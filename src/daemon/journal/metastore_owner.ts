@@ -10,7 +10,6 @@
  * journal.incarnation      16 hex digits: the incarnation of a journal folder
  * other-journal-<id>/      the metadata of that journal
  * ```
- * Builds that do not know `journal.incarnation` leave it in place.
  * @module
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
@@ -43,9 +42,7 @@ function noteOf(owner: MetastoreOwner): { readonly file: string; readonly id: st
     : { file: INCARNATION_FILE, id: hex64(owner.incarnation) };
 }
 
-/**
- * An older build may have written the group beside an outdated incarnation, so the group counts.
- */
+/** A crash in `bindMetastore` can leave both files. The group counts then. */
 function readNote(folder: string): { readonly file: string; readonly id: string } | null {
   const file = [GROUP_FILE, INCARNATION_FILE].find((name) => existsSync(join(folder, name)));
   return file === undefined ? null : { file, id: readFileSync(join(folder, file), "utf8").trim() };

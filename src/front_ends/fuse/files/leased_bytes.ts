@@ -13,16 +13,14 @@ import { VersionReader } from "./version_reader.ts";
 export class LeasedBytes implements Bytes {
   readonly saved: SavedLease;
   readonly #client: HeldClient;
-  /** Null for the temporary file in which release 0.5.0 hands a stream over. */
-  readonly #lease: HeldLease | null;
+  readonly #lease: HeldLease;
   readonly #reader: VersionReader;
 
   constructor(client: HeldClient, saved: SavedLease, budgets: ReadBudgets) {
-    const { files } = client;
     this.saved = saved;
     this.#client = client;
-    this.#lease = saved.status.isCompleted ? null : files.holdLease(saved);
-    this.#reader = new VersionReader(this.#lease?.file ?? files.openKnown(saved.status), budgets);
+    this.#lease = client.files.holdLease(saved);
+    this.#reader = new VersionReader(this.#lease.file, budgets);
   }
 
   get lengthBytes(): number {
@@ -36,8 +34,7 @@ export class LeasedBytes implements Bytes {
   /** Never rejects. */
   async release(): Promise<void> {
     this.#reader.close();
-    const { files } = this.#client;
-    await (this.#lease?.release() ?? files.delete(this.saved.status.path).catch(() => undefined));
+    await this.#lease.release();
     this.#client.release();
   }
 }

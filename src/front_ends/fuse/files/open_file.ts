@@ -24,7 +24,7 @@ import { isSameContent } from "../names/addressing.ts";
 import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import { FirstContent } from "../recovery/first_content.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
-import { draftOf, rowFieldsOf } from "../recovery/saved_draft.ts";
+import { draftOf } from "../recovery/saved_draft.ts";
 import { APPEND, Draft, type DraftParts, type DraftState } from "./draft.ts";
 import { publicationOf, type Trigger } from "./publication.ts";
 import { MEMORY_BYTES_MAX, SPOOLED_BYTES_MAX } from "./scratch.ts";
@@ -86,7 +86,7 @@ export class OpenFile implements OpenVersion {
   #lastWrite = 0;
   #activity: "idle" | "writing" | "suspended" = "idle";
   /** The row in the log, if that says that changes would end with this process. */
-  #volatileRow: FileRow | null = null;
+  #isSavedVolatile = false;
 
   constructor(parts: OpenFileParts, node: Node, status: FileStatus) {
     this.#parts = parts;
@@ -146,14 +146,9 @@ export class OpenFile implements OpenVersion {
     return this.isUnfinished || this.#statusAt === Infinity || this.#draft?.isBlank === false;
   }
 
-  get #needsLeases(): boolean {
-    return this.#activity !== "suspended" && this.#draft?.needsLeases === true;
-  }
-
   /** Only the first write of a series changes the row. */
   #record(): void {
-    const isSame = this.#isVolatile && this.#volatileRow?.needsLeases === this.#needsLeases;
-    if (!isSame) this.#touch();
+    if (!(this.#isVolatile && this.#isSavedVolatile)) this.#touch();
   }
 
   #touch(): void {
@@ -163,19 +158,17 @@ export class OpenFile implements OpenVersion {
   /** The row for the log. */
   save(): FileRow {
     const { status, isRemoved, awaitsStore } = this;
-    const row = {
+    this.#isSavedVolatile = this.#isVolatile;
+    return {
       status,
       isRemoved,
       awaitsStore,
       wasEmptied: this.#wasEmptied,
       creator: this.#firstContent.creator,
-      ...rowFieldsOf(this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null)),
-      needsLeases: this.#needsLeases,
+      draft: this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null),
       lastWrite: this.#lastWrite,
       kept: this.#reader?.saveKept() ?? null,
     };
-    this.#volatileRow = this.#isVolatile ? row : null;
-    return row;
   }
 
   /** Stops all changes, so that the row can hold the draft. @returns a function that undoes it */

@@ -6,17 +6,15 @@ import { rmSync } from "node:fs";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { PidFile } from "../../../base/world/pid_file.ts";
 import type { SavedState } from "./rows.ts";
-import { draftOf } from "./saved_draft.ts";
 import { Standby } from "./standby.ts";
 import { PID_FILE_VARIABLE, StateFolder } from "./state_folder.ts";
-import { LOG_VERSION, readStateLog, StateLog } from "./state_log.ts";
+import { StateLog } from "./state_log.ts";
 
 export class Recovery {
   readonly folder: StateFolder;
   readonly log: StateLog;
   readonly #onFailure: (error: unknown) => void;
   #standby: Standby | null = null;
-  #mainScript: string | null = null;
 
   /** @param onFailure the mount goes on, but would not survive this process at the moment */
   constructor(path: string, onFailure: (error: unknown) => void) {
@@ -25,12 +23,19 @@ export class Recovery {
     this.#onFailure = onFailure;
   }
 
-  /** @returns what the previous process has left; null for a new mount */
-  begin(mainScript: string): SavedState | null {
+  /**
+   * @returns what the previous process has left; null for a new mount
+   * @throws RockpoolError FAILED_PRECONDITION if this build cannot resume from that
+   */
+  savedState(): SavedState | null {
+    return this.folder.device === null ? null : this.folder.readState();
+  }
+
+  /** Makes this process the mount's server. */
+  begin(mainScript: string): void {
     const { folder } = this;
     folder.create();
     folder.countStart(Date.now());
-    this.#mainScript = mainScript;
     folder.setSuccessor(mainScript);
     folder.note("server", process.pid);
     const pidFile = process.env[PID_FILE_VARIABLE];
@@ -39,7 +44,6 @@ export class Recovery {
     } catch (error) {
       this.#onFailure(error); // only commands need this file, which is on the disk of the logs
     }
-    return folder.device === null ? null : readStateLog(folder.log);
   }
 
   /** To be called once all tables are complete, and before the first answer. */
@@ -56,21 +60,8 @@ export class Recovery {
    * @returns why the next process would not resume from them, or null if it would
    */
   prepareHandover(): RockpoolError | null {
-    if (this.#standby?.isRunning !== true || !this.log.snapshot())
-      return new RockpoolError("UNAVAILABLE", "The mount has no standby, or cannot save its state");
-    if (!this.#wouldLoseDrafts()) return null;
-    this.folder.setSuccessor(this.#mainScript); // nor may a crash start that build
-    return new RockpoolError(
-      "FAILED_PRECONDITION",
-      "The older version could lose files that are being written",
-      "Close them and try again, or mount again",
-    );
-  }
-
-  #wouldLoseDrafts(): boolean {
-    if ((this.folder.successorVersion ?? LOG_VERSION) >= LOG_VERSION) return false;
-    const { rows } = readStateLog(this.folder.log).files;
-    return [...rows.values()].some((row) => draftOf(row) !== row.draft);
+    if (this.#standby?.isRunning === true && this.log.snapshot()) return null;
+    return new RockpoolError("UNAVAILABLE", "The mount has no standby, or cannot save its state");
   }
 
   /** The mount is about to end. No process may resume from the log, which now falls behind. */

@@ -37,8 +37,6 @@ export type ExtentOf<Source> = Range & { readonly source: Source; readonly posit
 export type SavedBuffer = {
   readonly scratch: SavedScratch;
   readonly pages: ReadonlyMap<number, number>;
-  /** Only from release 0.6.0: each with the positions of the pages that are spilled to it. */
-  readonly segments?: readonly (readonly [SavedLease, ReadonlyMap<number, number>])[];
   readonly ranges: readonly Range[];
   readonly truncatedBytes: number;
   readonly lengthMinBytes: number;
@@ -49,16 +47,14 @@ export type SavedDraft = {
   readonly modified: Instant;
   readonly isSequential: boolean;
   readonly isAppendOnly: boolean;
-  readonly hasOverwritten?: boolean;
+  readonly hasOverwritten: boolean;
   readonly fence: bigint | undefined;
   readonly buffer: SavedBuffer;
-  /** Up to release 0.5.0, a temporary file with the bytes that were streamed already. */
-  readonly prefix: FileStatus | null;
-  /** The bytes that were streamed already, unless `creation` has them. */
+  /** Read only: a lease with the first bytes of the file, in place of `extents`. */
   readonly base?: SavedLease | "creation" | undefined;
   /** The lease of a new file, which holds its name. */
   readonly creation?: SavedLease | undefined;
-  /** The leased bytes, unless `base` can describe them. */
+  /** The leased bytes. */
   readonly extents?: readonly ExtentOf<SavedLease>[];
   readonly attributes?: NewAttributes;
 };
@@ -72,12 +68,9 @@ export type FileRow = {
   readonly creator: Identity | null;
   /** "volatile": there are changes that end with the process. */
   readonly draft: SavedDraft | "volatile" | null;
-  /** In place of `draft`, which is "volatile" then for builds that could not read its leases. */
+  /** Read only: these two take the place of a `draft` that is "volatile". */
   readonly leasedDraft?: SavedDraft | undefined;
-  /** The same, for a draft with `extents`. */
   readonly extentDraft?: SavedDraft | undefined;
-  /** A handover now would save a draft with leases, which older builds can lose. */
-  readonly needsLeases?: boolean;
   /** The last append request that `status` or a saved draft contains. */
   readonly lastWrite: number;
   /** The bytes of a removed file. */
@@ -91,7 +84,7 @@ export type HandleRow = {
   readonly reads: boolean;
   readonly writes: boolean;
   readonly isDirect: boolean;
-  readonly isExclusive?: boolean;
+  readonly isExclusive: boolean;
   readonly isReleased: boolean;
   readonly request?: number | undefined;
   readonly change: "none" | "opened" | "mapped" | "written";

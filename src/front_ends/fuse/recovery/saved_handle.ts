@@ -13,9 +13,8 @@ export function rowOfHandle({ number: _, client: __, file, failure, ...plain }: 
 }
 
 export async function handleOfRow(number: number, file: OpenFile, row: HandleRow): Promise<Handle> {
-  // Releases that did not note O_EXCL let every file keep its name.
-  const { node: _, failure: saved, isExclusive = true, ...plain } = row;
+  const { node: _, failure: saved, ...plain } = row;
   const failure = saved && { error: new FuseError(saved.code), isFinal: saved.isFinal };
   const client = await file.clientOf(row.identity);
-  return { ...plain, number, file, client, isExclusive, failure };
+  return { ...plain, number, file, client, failure };
 }

@@ -4,8 +4,8 @@
  *     log            see state_log.ts
  *     spool/         drafts and removed files that are too large for memory
  *     device         the number of the mount, such as 0:52
- *     program        lines: the Node.js and the script of the next process, and from 0.7.0 on
- *                    the newest version of the log that it reads
+ *     program        lines: the Node.js and the script of the next process, and the newest
+ *                    version of the log that it reads
  *     metrics        the port of its metrics, if it serves them
  *     starts         the times of recent starts, one per line
  *     ROLE.pid       the processes that hold /dev/fuse; standby and keeper as descriptor 3
@@ -16,7 +16,8 @@ import { join } from "node:path";
 import { codeOf, RockpoolError } from "../../../base/common/errors.ts";
 import { PidFile } from "../../../base/world/pid_file.ts";
 import type { ProcessIdentity } from "../../../base/world/process_table.ts";
-import { LOG_VERSION } from "./state_log.ts";
+import type { SavedState } from "./rows.ts";
+import { LOG_VERSION, readStateLog, stateTooOld } from "./state_log.ts";
 
 /** Tells a mount's process its folder. Without one, the mount ends with the process. */
 export const STATE_VARIABLE = "ROCKPOOL_FUSE_STATE";
@@ -98,10 +99,15 @@ export class StateFolder {
     this.#write("program", mainScript === null ? "" : program);
   }
 
-  /** The newest version of the log that the next process reads. Null if that process is unknown. */
-  get successorVersion(): number | null {
-    const program = this.#read("program");
-    return program ? Number(program.split("\n")[2] || 1) : null;
+  /**
+   * Reads the state that this build would resume from, and changes nothing.
+   * @throws RockpoolError FAILED_PRECONDITION if it could not resume
+   */
+  readState(): SavedState {
+    // The log of a running mount shows its age only while files are open.
+    const [, script, version] = this.#read("program")?.split("\n") ?? [];
+    if (script && !version) throw stateTooOld(this.path);
+    return readStateLog(this.log);
   }
 
   /** @throws RockpoolError UNAVAILABLE in a crash loop */

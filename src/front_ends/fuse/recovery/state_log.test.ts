@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   existsSync,
   mkdtempSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -74,15 +75,32 @@ test("a crash loop ends a mount, and occasional crashes do not", (t) => {
   assert.throws(() => state.countStart(1e9), /20 times within a minute/);
 });
 
-test("the state that a mount of version 1 has handed over is read", () => {
-  const { files, nodes, handles, locks, listings } = readStateLog(
-    "test/fixtures/mount-state-v1.bin",
+test("the open files of a mount that is too old are refused, and its state stays", (t) => {
+  const { folder, path } = opened(t);
+  const saved = readFileSync("test/fixtures/mount-state-v1.bin");
+  writeFileSync(path, saved);
+  const state = new StateFolder(folder);
+  state.setSuccessor(null);
+  assert.throws(() => state.readState(), /too old/);
+  assert.deepEqual(readFileSync(path), saved);
+});
+
+test("a running mount that is too old is refused before it has opened a file", (t) => {
+  const state = new StateFolder(opened(t).folder);
+  writeFileSync(join(state.path, "program"), `${process.execPath}\nmain.js\n`);
+  assert.throws(() => state.readState(), /too old/);
+  state.setSuccessor("main.js");
+  assert.equal(state.readState().files.rows.size, 0);
+});
+
+test("a log of version 1 is read if its files state whether they need leases", (t) => {
+  const { path, log } = opened(t);
+  const rows = new Map([[1, { draft: null, needsLeases: false }]]);
+  log.register(
+    "files",
+    sourceOf(rows, (row) => row),
   );
-  const [node, { draft, status }] = [...files.rows][0] ?? assert.fail();
-  assert.ok(draft !== null && draft !== "volatile");
-  assert.equal(String(draft.buffer.scratch.content), "draft");
-  assert.equal(nodes.rows.get(node)?.nodeId, status.nodeId);
-  const lock = [...locks.rows.values()][0] ?? assert.fail();
-  assert.equal(handles.rows.get(lock.handle)?.node, node);
-  assert.deepEqual([...listings.rows.values()][0]?.cursor, { first: 0, names: ["", "file"] });
+  log.snapshot();
+  writeFileSync(path, "RPMS\x01", { flag: "r+" });
+  assert.deepEqual(readStateLog(path).files.rows, rows);
 });

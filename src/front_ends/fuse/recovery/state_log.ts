@@ -7,28 +7,18 @@
  *     frame:   | length, 4 bytes | [table, key, row or undefined][] in V8's serialization format |
  *
  * The first frames are a snapshot. A torn last frame is ignored, since nothing has relied on it.
- *
- * `fuse restart` is refused by a build that cannot read the log. So the version is that which the
- * next process needs: 2 while the row of a file has `needsLeases`, and else 1. Frames are the same.
- * That spares the mount a pause. Files may change until it has paused, so recovery.ts checks again.
+ * Version 1 has the same frames. It is read if each row of a file has the field `needsLeases`: the
+ * drafts of other logs can have forms that this build would misread.
  * @module
  */
-import {
-  closeSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import { RockpoolError } from "../../../base/common/errors.ts";
-import type { FileRow, Recorder, RowSource, SavedState, SavedTable, TableName } from "./rows.ts";
+import type { Recorder, RowSource, SavedState, SavedTable, TableName } from "./rows.ts";
 
 export const LOG_VERSION = 2;
-const HEADER = Buffer.from("RPMS\x01\0\0\0", "latin1");
-const LEASES_HEADER = Buffer.from("RPMS\x02\0\0\0", "latin1");
+const HEADER_BYTES = 8;
+const headerOf = (version: number) => Buffer.from([...Buffer.from("RPMS"), version, 0, 0, 0]);
 const LENGTH_BYTES = 4;
 /** The log is compacted when it exceeds twice its snapshot by this much. */
 export const SLACK_BYTES = 8 * 1024 * 1024;
@@ -65,7 +55,7 @@ function* allKeysOf({ source, lastKey }: Table): Generator<number> {
 }
 
 function* changesIn(log: Buffer): Generator<Change> {
-  for (let at = HEADER.length; at + LENGTH_BYTES <= log.length; ) {
+  for (let at = HEADER_BYTES; at + LENGTH_BYTES <= log.length; ) {
     const end = at + LENGTH_BYTES + log.readUInt32LE(at);
     if (end > log.length) return;
     // A copy, since byte arrays in rows keep what they are decoded from.
@@ -74,14 +64,24 @@ function* changesIn(log: Buffer): Generator<Change> {
   }
 }
 
+/** @param path of the state folder or its log */
+export function stateTooOld(path: string): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `${path} is the state of a mount that is too old for this version to take over`,
+    "Close its files, unmount it and mount again. On Kubernetes, restart the pods that use it",
+  );
+}
+
 /** @throws RockpoolError FAILED_PRECONDITION for another version of the format */
 export function readStateLog(path: string): SavedState {
   const log = readFileSync(path);
-  if (![HEADER, LEASES_HEADER].some((known) => known.equals(log.subarray(0, HEADER.length))))
+  const hasVersion = (version: number) => headerOf(version).equals(log.subarray(0, HEADER_BYTES));
+  if (!hasVersion(LOG_VERSION) && !hasVersion(1))
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${path} is no state of a mount that this version can read`,
-      "Close the files that are being written and try again, or mount again",
+      "Use the version that runs the mount, or unmount it and mount again",
     );
   const table = <Row>(): SavedTable<Row> => ({ rows: new Map(), lastKey: 0 });
   const state: SavedState = {
@@ -100,6 +100,8 @@ export function readStateLog(path: string): SavedState {
     if (row === undefined) saved.rows.delete(key);
     else saved.rows.set(key, row);
   }
+  if (hasVersion(1) && [...state.files.rows.values()].some((row) => !("needsLeases" in row)))
+    throw stateTooOld(path);
   return state;
 }
 
@@ -107,8 +109,6 @@ export class StateLog implements Recorder {
   readonly #path: string;
   readonly #onFailure: (error: unknown) => void;
   readonly #tables = new Map<TableName, Table>();
-  readonly #filesWithLeases = new Set<number>();
-  #header = HEADER;
   #descriptor: number | null = null;
   #isTouched = false;
   #remainingBytes = 0;
@@ -144,7 +144,6 @@ export class StateLog implements Recorder {
     try {
       const frame = frameOf(changes);
       writeFileSync(this.#descriptor, frame);
-      this.#updateHeader(this.#descriptor);
       this.#remainingBytes -= frame.length;
       if (this.#remainingBytes < 0) this.snapshot();
     } catch (error) {
@@ -157,13 +156,12 @@ export class StateLog implements Recorder {
     try {
       this.close();
       this.#descriptor = openSync(`${this.#path}.new`, "w", 0o600);
-      writeFileSync(this.#descriptor, this.#header);
+      writeFileSync(this.#descriptor, headerOf(LOG_VERSION));
       this.#remainingBytes = SLACK_BYTES;
       for (const frame of framesOf(this.#collect(allKeysOf))) {
         writeFileSync(this.#descriptor, frame);
         this.#remainingBytes += frame.length;
       }
-      this.#updateHeader(this.#descriptor);
       renameSync(`${this.#path}.new`, this.#path);
       return true;
     } catch (error) {
@@ -172,24 +170,9 @@ export class StateLog implements Recorder {
     }
   }
 
-  #updateHeader(descriptor: number): void {
-    const header = this.#filesWithLeases.size > 0 ? LEASES_HEADER : HEADER;
-    if (header !== this.#header) writeSync(descriptor, header, 0, header.length, 0);
-    this.#header = header;
-  }
-
-  #noteFile(key: number, row: FileRow | undefined): void {
-    if (row?.needsLeases === true) this.#filesWithLeases.add(key);
-    else this.#filesWithLeases.delete(key);
-  }
-
   *#collect(keysOf: (table: Table) => Iterable<number>): Generator<Change> {
     for (const [name, table] of this.#tables) {
-      for (const key of keysOf(table)) {
-        const row = table.source.rowOf(key);
-        if (name === "files") this.#noteFile(key, row as FileRow | undefined);
-        yield [name, key, row];
-      }
+      for (const key of keysOf(table)) yield [name, key, table.source.rowOf(key)];
       if (table.touched.size > 0) table.touched.clear();
     }
     this.#isTouched = false;

@@ -10,7 +10,6 @@ import { RockpoolError } from "../../../base/common/errors.ts";
 import { type ProcessIdentity, signalProcess } from "../../../base/world/process_table.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import { HANDOVER_SIGNAL, StateFolder } from "../../../front_ends/fuse/recovery/state_folder.ts";
-import { readStateLog } from "../../../front_ends/fuse/recovery/state_log.ts";
 import { waitFor } from "../../processes/supervisor.ts";
 
 const POLL_MS = 100;
@@ -55,7 +54,7 @@ export async function handOver(
       "This mount would end with its process",
       "Unmount it, and mount it with -o recover",
     );
-  readStateLog(state.log); // this version must be able to resume
+  state.readState(); // this version must be able to resume
   state.setSuccessor(mainScript);
   signalProcess(server, HANDOVER_SIGNAL);
   const serving = () => (state.running("server") ?? server).pid;
