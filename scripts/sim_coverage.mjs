@@ -40,7 +40,7 @@ const OTHER_ROLES = {
     "s3/s3_(agents|dialect|loading|region)",
     "_log_store",
   ],
-  "serves only older rules": ["commands/(replay/|finish)", "writes/unleased"],
+  "serves only older rules": ["master/migration/", "commands/finish", "writes/unleased"],
 };
 
 const MISSED_LINES = "dist/sim/missed.txt";

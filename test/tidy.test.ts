@@ -46,6 +46,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ufs_journal: [...BASE, "journal", "raft", "ufs"],
   "master/model": MODEL,
   "master/commands": [...MODEL, "master/model"],
+  "master/migration": [...MODEL, "master/model", "master/commands"],
   "master/leader": [...MODEL, "master/model", "master/commands"],
   "master/namespace": [...MODEL, "master/model", "master/commands", "master/leader"],
   "master/workers": [...WORDS, "proto", "rpc", "master/model", "master/leader"],
@@ -102,6 +103,12 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 /** Files that start a process or are a package's door; nothing imports them. */
 const ENTRY_POINTS = /^src\/(main|cli_main|journal_thread_main|data_thread_main|library)\.ts$/;
 
+/** The one import from outside into the code for the data of earlier releases. */
+const MIGRATION_ENTRY = {
+  from: "src/master/commands/state_machine.ts",
+  to: "src/master/migration/migration.ts",
+};
+
 /** These folders only group others, which the rules name without them. */
 const ungrouped = (path: string) =>
   path.replace(/^src\/(base|network|consensus|front_ends|tools)\//, "src/");
@@ -120,7 +127,7 @@ function mayImport(from: string, to: string): boolean {
 
 /** Code that decides and never touches the world: the simulator runs it under its own. */
 const PURE =
-  /^src\/(common|raft|master\/(model|commands))\/|^src\/h2\/(?!socket|listener|client)|^src\/world\/ports\.ts$|^src\/kv\/(kv|memory_kv)\.ts$|^src\/journal\/(log\/record|api\/journal_system)\.ts$|^src\/conf\/(?!load(_env_file)?\.)/;
+  /^src\/(common|raft|master\/(model|commands|migration))\/|^src\/h2\/(?!socket|listener|client)|^src\/world\/ports\.ts$|^src\/kv\/(kv|memory_kv)\.ts$|^src\/journal\/(log\/record|api\/journal_system)\.ts$|^src\/conf\/(?!load(_env_file)?\.)/;
 const WORLD =
   /\bDate\.now\(|new Date\(\)|Math\.random\(|\bperformance\.now\(|\bset(Timeout|Interval|Immediate)\(|from "node:|\bprocess\./;
 const COMMENT = /^\s*(\*|\/\/|\/\*)/;
@@ -161,7 +168,11 @@ function problems({ path, lines }: Source): string[] {
     const imported = posix.join(posix.dirname(path), target);
     const to = roomOf(imported);
     if (ENTRY_POINTS.test(imported)) report(at, `nothing imports the entry point ${imported}`);
-    else if (to === null || !mayImport(room, to)) report(at, `${room}/ may not import ${imported}`);
+    else if (to === "master/migration" && room !== to) {
+      if (path !== MIGRATION_ENTRY.from || imported !== MIGRATION_ENTRY.to)
+        report(at, "reach master/migration/ through MasterState.migration");
+    } else if (to === null || !mayImport(room, to))
+      report(at, `${room}/ may not import ${imported}`);
   }
   return found;
 }

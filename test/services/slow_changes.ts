@@ -7,7 +7,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../src/base/common/errors.ts";
 import { fileIdOf } from "../../src/base/common/ids.ts";
-import { execute } from "../../src/master/leader/store_ops/store_calls.ts";
+import { execute, olderAt } from "../../src/master/leader/store_ops/store_calls.ts";
+import { MIGRATION } from "../../src/master/migration/migration.ts";
 import type { NamespaceView } from "../../src/master/model/inode_tree.ts";
 import type { IntentAction } from "../../src/master/model/intent.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
@@ -57,9 +58,11 @@ export function testSlowChanges(
     const confirm = () => {
       if (leader.isDeposed) throw new RockpoolError("UNAVAILABLE", "deposed", "");
     };
-    const carryOut = async (action: IntentAction, mayBeDone = false) => {
+    const carryOut = async (given: IntentAction, mayBeDone = false) => {
       const attempt = { store: held, view, confirm, mayBeDone, madeMs: 0 };
-      const { refusal } = await execute(attempt, { id: 1, action }, async () => {});
+      const older = (ufsPath: string) => olderAt(attempt, ufsPath);
+      const action = await MIGRATION.currentAction(view, { id: 1, action: given }, older);
+      const { refusal } = await execute(attempt, { action }, async () => {});
       if (refusal !== null) throw refusal;
     };
     const places = { inodeId: MOVED, fromUfsPath: uri + from, toUfsPath: uri + to };

@@ -3,23 +3,16 @@
  * @module
  */
 import { readdir, realpath } from "node:fs/promises";
-import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
-import type { Path } from "../../base/common/path.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
 import { hex64 } from "../../consensus/journal/api/member_ids.ts";
 import { JOURNAL_FILE } from "../../consensus/journal/members/journal_folder.ts";
 import { IDENTITY_NAME } from "../../consensus/ufs_journal/identity.ts";
-import type { FileSystemMaster } from "../../master/model/api.ts";
-import { type NamespaceView, targetOf } from "../../master/model/inode_tree.ts";
-import { SYSTEM_CALL } from "../../master/services/ports.ts";
 import { journalFolders } from "../../tools/local/state_folders.ts";
 import { journalStoreOptions } from "../../ufs/configured/log_stores.ts";
-import { locate, nameNodeHostsOf, type UnderStores } from "../../ufs/configured/under_stores.ts";
+import { nameNodeHostsOf, type UnderStores } from "../../ufs/configured/under_stores.ts";
 import type { Journal } from "../../ufs/hidden_journal.ts";
 import type { MetastoreOwner } from "./metastore_owner.ts";
-
-const HDFS = /^(?:s?web)?hdfs:\/\/[^/]*/i;
 
 export type JournalFiles = Journal & {
   /** The files and folders that it had at the start. */
@@ -53,36 +46,4 @@ export async function journalFiles(
       hosts.length > 0 &&
       nameNodeHostsOf(uri, stores.optionsOf(properties)).some((host) => hosts.includes(host)),
   };
-}
-
-/** Syncs away what releases up to 0.6.0 have loaded of the journal. The next leader tries again. */
-export async function dropLoadedJournal(
-  view: NamespaceView,
-  fileSystem: Pick<FileSystemMaster, "exists">,
-  uris: readonly string[],
-): Promise<void> {
-  const call = { ...SYSTEM_CALL, syncIntervalMs: 0 };
-  for (const uri of uris.flatMap((one) => spellingsOf(view, one))) {
-    const path = loadedPath(view, uri);
-    if (path !== null)
-      await fileSystem.exists(call, path, { loadMetadata: "once" }).catch(ignoring());
-  }
-}
-
-/** A path in HDFS with the authority of each mount there. A needless sync does no harm. */
-function spellingsOf(view: NamespaceView, uri: string): readonly string[] {
-  if (!view.isInitialized() || !HDFS.test(uri)) return [uri];
-  const stores = view.mounts().rows.flatMap(({ ufsUri }) => HDFS.exec(ufsUri) ?? []);
-  return [...new Set(stores)].map((store) => store + locate(uri).path);
-}
-
-function loadedPath(view: NamespaceView, uri: string): Path | null {
-  try {
-    if (!view.isInitialized()) return null;
-    const { path } = view.mounts().reverse(uri);
-    return targetOf(view.walk(path)) === null ? null : path;
-  } catch (error) {
-    if (isRockpoolError(error)) return null; // no mount covers it
-    throw error;
-  }
 }

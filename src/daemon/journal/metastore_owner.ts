@@ -56,8 +56,7 @@ function writtenMs(folder: string): number {
 }
 
 /**
- * Builds before `journal.incarnation` left no note for a journal folder. Their metadata is taken
- * over, unless it is older than the journal.
+ * Metadata without a note is taken over by a journal folder, unless it is older than the journal.
  */
 function isAdopted(folder: string, owner: MetastoreOwner): boolean {
   return owner.kind === "embedded" && writtenMs(folder) >= owner.formattedMs;

@@ -23,6 +23,7 @@ import { requireSoundBackup } from "../../master/backup/restore_at_start.ts";
 import { ClusterClock } from "../../master/health/cluster_clock.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import { type ClockEvent, ClockExchange } from "../../master/services/clock_exchange.ts";
+import { SYSTEM_CALL } from "../../master/services/ports.ts";
 import type { RpcServer } from "../../network/rpc/service.ts";
 import { journalFolders } from "../../tools/local/state_folders.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
@@ -37,7 +38,7 @@ import {
   processUser,
   warnOfLoopback,
 } from "../daemon.ts";
-import { dropLoadedJournal, journalFiles } from "../journal/journal_files.ts";
+import { journalFiles } from "../journal/journal_files.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { bindMetastore } from "../journal/metastore_owner.ts";
 import { journalPlace, startJournal } from "../journal/open_journal.ts";
@@ -92,6 +93,13 @@ function followLeadership(
       process.kill(process.pid, "SIGTERM");
     }
   });
+}
+
+function dropLoadedJournal({ state, namespace }: MasterParts, uris: readonly string[]): void {
+  const call = { ...SYSTEM_CALL, syncIntervalMs: 0 };
+  void state.migration.dropLoadedJournal(state.view, uris, (path) =>
+    namespace.fileSystem.exists(call, path, { loadMetadata: "once" }),
+  );
 }
 
 function requireFreePorts(configuration: Configuration): Promise<void> {
@@ -215,8 +223,7 @@ class MasterDaemon implements Daemon {
     parts.namespace.ttl.onExpired(({ path }) => void objects.removed(path));
     followLeadership(parts, this.#context);
     parts.journal.onLeadership(({ kind }) => {
-      if (kind === "gained")
-        void dropLoadedJournal(parts.state.view, parts.namespace.fileSystem, hidden.uris);
+      if (kind === "gained") dropLoadedJournal(parts, hidden.uris);
     });
     const page = new MasterStatusPage(this.#context, parts);
     const watch = new MasterObservers(this.#context, parts);

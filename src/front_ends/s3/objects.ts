@@ -47,10 +47,7 @@ import {
 } from "./publish.ts";
 import { exactAttributes } from "./stored_headers.ts";
 
-/**
- * Gateways of earlier releases rename a complete file with a hidden name within moments. After this
- * time its writer has failed.
- */
+/** Age from which a complete file with a hidden name is a leftover. Upgraded buckets have some. */
 const LEFT_AFTER_MS = 3_600_000;
 /** Tries to remove what the store shows only after a first removal. */
 const STORE_TRIES = 5;

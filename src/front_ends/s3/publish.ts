@@ -115,12 +115,12 @@ async function inDirectory<T>(
   });
 }
 
-/** Whether a gateway of an earlier release writes a file in its place, or has left it there. */
+/** Whether an upload that was not staged has left a file, which upgraded namespaces may hold. */
 function isHalfWritten({ isDirectory, isCompleted, xattr }: FileStatus): boolean {
   return !isDirectory && !isCompleted && xattr.has(ATTRIBUTE);
 }
 
-/** Removes such a file, unless it is complete. A gateway that still writes it begins anew. */
+/** Removes such a file, unless it is complete. */
 async function removeIncomplete(files: FileSystem, file: FileStatus): Promise<void> {
   if (!isHalfWritten(file)) return;
   await files.removeIncomplete(file).catch(ignoring("ALREADY_EXISTS", "NOT_FOUND"));

@@ -9,7 +9,6 @@
 
 import { type ErrorReason, isRockpoolError, type StatusName } from "../../base/common/errors.ts";
 import type { Command, CommandOf, JournalEntry } from "../model/command.ts";
-import { endFirstIntents } from "../model/first_intents.ts";
 import type { ApplyValue } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { setBackTo, setsTimeBack, steadyMsOf } from "../model/journal_time.ts";
@@ -25,7 +24,13 @@ import {
   setAttribute,
   setMedia,
 } from "./change.ts";
-import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
+import {
+  type ChangeContext,
+  type CheckContext,
+  NOTHING,
+  type Outcome,
+  type Replay,
+} from "./context.ts";
 import {
   checkCommitBlock,
   checkCompleteFile,
@@ -163,8 +168,8 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
     newBlock,
   ),
   addToken: checked(checkAddToken, addToken),
-  adoptRules: unchecked(({ editor }, { rules }) => {
-    if (rules > 0) endFirstIntents(editor);
+  adoptRules: unchecked(({ editor, replay }, { rules }) => {
+    if (rules > 0) replay.leaveLevelZero(editor);
     adoptRules(editor.transaction, rules);
     return NOTHING;
   }),
@@ -283,7 +288,7 @@ function timeOf(editor: NamespaceEditor, entryMs: number, maySetBack: boolean): 
 export function applyEntry(
   editor: NamespaceEditor,
   entry: JournalEntry,
-  { dedupeEntriesMax }: { readonly dedupeEntriesMax: number },
+  { dedupeEntriesMax, replay }: { readonly dedupeEntriesMax: number; readonly replay: Replay },
 ): ApplyResult {
   const { command, principal } = entry;
   const key = resultKey(entry.operationId, command, principal.user);
@@ -305,7 +310,7 @@ export function applyEntry(
   // adoptRules can be applied during a restore, and must leave the namespace equal to its backup.
   const movesTime = !isRestore(command) && command.kind !== "adoptRules";
   const timeMs = timeOf(editor, entry.timeMs, movesTime);
-  const context = { editor, principal, timeMs };
+  const context = { editor, principal, timeMs, replay };
   const outcome = reserve(context, entry) ?? carryOut(context);
   if (outcome.value.kind !== "held") editor.noteApplied(command);
   if (movesTime) editor.setState({ lastTimeMs: timeMs });

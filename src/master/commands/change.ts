@@ -46,7 +46,6 @@ import { putInUfs, toBePersisted } from "./create.ts";
 import { attributesChanged, keepingMtime, statusChanged } from "./posix/attributes.ts";
 import { withSetTimes } from "./posix/deferred_changes.ts";
 import { checkRemove, detach } from "./remove.ts";
-import { renameAhead } from "./replay/ahead_of_store.ts";
 
 export type RenamePlan = {
   readonly source: Inode;
@@ -118,7 +117,9 @@ export function rename(
   const stored = replaced === null ? NO_VERSIONS : versionsInStore(replaced);
   const isKept =
     stored.length > 0 && !dependsOnStore(source) && isOnItsWay(editor.view, source, persists);
-  const intentIds = reserves(editor.view) ? [] : renameAhead(context, { source, to }, isKept);
+  const intentIds = reserves(editor.view)
+    ? []
+    : context.replay.rename(context, { source, to }, isKept);
   if (reserves(editor.view)) {
     if (isMovedInStore(source, replaced))
       ensureInUfs(context, to.inodes.slice(0, to.names.length), false);

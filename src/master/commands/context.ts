@@ -13,9 +13,11 @@ import { invariant } from "../../base/common/invariant.ts";
 import { nameOf, type Path } from "../../base/common/path.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { Principal } from "../model/api.ts";
+import type { IntentOutcome } from "../model/command.ts";
 import type { ApplyValue, DirectoryInode, Inode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, type Walk } from "../model/inode_tree.ts";
+import type { IntentAction, IntentRow } from "../model/intent.ts";
 import type { MountTable } from "../model/mount_table.ts";
 import {
   checkAccessTo,
@@ -38,6 +40,37 @@ export type ChangeContext = {
   readonly editor: NamespaceEditor;
   readonly principal: Principal;
   readonly timeMs: number;
+  readonly replay: Replay;
+};
+
+/**
+ * Treatment of a removed path in the under store, below level 12. "removeTree" removes everything
+ * that the namespace knows, and keeps what others put there; at level 0 it removes everything, as
+ * "removeAll" does. "removeExpired" also keeps files that others have written since the namespace
+ * saw them: these have no time to live.
+ */
+export type InUfs = "keep" | "removeEmpty" | "removeTree" | "removeAll" | "removeExpired";
+
+/** Ends intents whose commands were applied before their under store changed. */
+export type Rollback = {
+  /** The action of an intent, with the paths that it has after later renames. */
+  atPresent(id: number, action: IntentAction): IntentAction;
+  /** Undoes a refused rename, or frees what a change has kept. @returns the row to keep */
+  settle(found: IntentRow, outcome: IntentOutcome): IntentRow;
+};
+
+/**
+ * The steps of commands that only entries, intents and files from below level 12 reach. They are
+ * implemented in master/migration/, which builds on the commands.
+ */
+export type Replay = {
+  /** Removes a tree ahead of its under store. @returns the intents that a client must wait for */
+  detach(context: ChangeContext, target: Inode, inUfs: InUfs): number[];
+  /** Detaches the file that a rename replaces. @returns the intents for the under store */
+  rename(context: ChangeContext, plan: { source: Inode; to: Walk }, isKept: boolean): number[];
+  rollback(context: ChangeContext, outcomes: readonly IntentOutcome[]): Rollback;
+  /** Called before a level above 0 is adopted. */
+  leaveLevelZero(editor: NamespaceEditor): void;
 };
 
 /**

@@ -240,7 +240,7 @@ export function newFileInode(
 
 /** A new file, without special bits. */
 export function fileInodeIn(
-  { principal, timeMs }: Omit<ChangeContext, "editor">,
+  { principal, timeMs }: Pick<ChangeContext, "principal" | "timeMs">,
   parent: DirectoryInode,
   { id, name }: Pick<Inode, "id" | "name">,
   command: Omit<FileCreation, "kind">,

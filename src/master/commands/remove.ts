@@ -19,12 +19,12 @@ import {
   type ChangeContext,
   type CheckContext,
   checkMayChangeEntries,
+  type InUfs,
   invalid,
   type Outcome,
   walkToExisting,
 } from "./context.ts";
 import { statusChanged } from "./posix/attributes.ts";
-import { detachAhead, type InUfs } from "./replay/ahead_of_store.ts";
 import { free, noteAbandoned, noteLeft } from "./unlink.ts";
 
 export function checkRemove(
@@ -92,7 +92,7 @@ export function removeAbandoned(
  */
 export function detach(context: ChangeContext, target: Inode, inUfs: InUfs = "keep"): number[] {
   const { editor, timeMs } = context;
-  if (!reserves(editor.view)) return detachAhead(context, target, inUfs);
+  if (!reserves(editor.view)) return context.replay.detach(context, target, inUfs);
   if (target.extras?.linkOf !== undefined) statusChanged(context, target);
   editor.unlink(target, timeMs);
   free(editor, target);

@@ -18,6 +18,7 @@ import type { Path } from "../../base/common/path.ts";
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../base/kv/kv.ts";
 import type { CommittedEntry, StateMachine } from "../../consensus/journal/api/journal_system.ts";
 import type { StatePosition } from "../../consensus/raft/messages.ts";
+import { MIGRATION, type Migration } from "../migration/migration.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
 import { type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { type Changes, NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";
@@ -54,6 +55,8 @@ export type MasterState = {
   readonly store: KeyValueStore;
   /** Reads the last committed state; for use within one turn of the event loop. */
   readonly view: NamespaceView;
+  /** Handles the data that earlier releases have left in this state. */
+  readonly migration: Migration;
   /**
    * Continues to build this master's own indexes (store_indexes.ts), which are missing in stores of
    * older builds.
@@ -156,6 +159,7 @@ export function createMasterState({
     ...MASTER_STATE_DEFAULTS,
     ...options,
   };
+  const { replay } = MIGRATION;
   const cache = new InodeCache(inodeCacheEntriesMax);
   const tree = new TreeCache();
   const view = new CommittedView(store, cache, tree);
@@ -195,7 +199,7 @@ export function createMasterState({
           "entries are applied once, in log order",
         );
         last = index;
-        results.push(applyEntry(editor, decodeEntry(payload), { dedupeEntriesMax }));
+        results.push(applyEntry(editor, decodeEntry(payload), { dedupeEntriesMax, replay }));
       }
       const row = { schemaVersion: STORE_SCHEMA_VERSION, ...reached };
       transaction.put(POSITION_KEY, positionRow.encode(row));
@@ -240,6 +244,7 @@ export function createMasterState({
     stateMachine: { position: () => position, apply, writeImage, installImage },
     store,
     view,
+    migration: MIGRATION,
     extendIndexes(rowsMax) {
       if (indexes.step === "done") return true;
       indexes = store.transact((transaction) => {

@@ -131,7 +131,7 @@ export const NO_PARENT = -1n as InodeId;
 
 /**
  * Whether a waiting rename has taken a file's name. It gets that back if the store refuses
- * (commands/replay/rollback.ts).
+ * (migration/rollback.ts).
  */
 export function isSetAside(file: FileInode): boolean {
   return file.parentId === NO_PARENT;

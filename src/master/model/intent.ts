@@ -76,7 +76,7 @@ const intentAction = union({
     }),
   ],
 
-  // Only rules before 12 journal the following kinds (commands/replay/).
+  // Only rules before 12 journal the following kinds (migration/).
   /** Replaces any file. */
   rename: [3, struct(places)],
   renameNew: [7, struct(places)],

@@ -3,7 +3,7 @@
  *
  * A value of table 08:
  * ```
- * 07…                          key of table 07, under the rules of the first release
+ * 07…                          key of table 07, at feature level 0
  * 00 ms:8 07…                  time of the operation, and that key
  * ```
  * @module

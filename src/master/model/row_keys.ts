@@ -32,7 +32,7 @@
  * f8 hash:32                   → tokens of users: login_token.ts
  * f9, fa, fb                   → sums for quotas, which each master derives: usage_index.ts
  * fc intentId:8                → refusals of removed intents: past_refusals.ts
- * fd                           → the end of the intents of rules 0: first_intents.ts
+ * fd                           → the end of the intents of rules 0: migration/first_intents.ts
  * ```
  * Tables from f0 on belong to this cluster, not to the namespace. They are not part of backups and
  * digests. Blocks of a complete file need no rows: all but the last have the block size.
@@ -130,6 +130,9 @@ export function dedupeKey(
 }
 
 export const STATE_KEY = Uint8Array.of(TABLE.state);
+/** The table of migration/first_intents.ts. */
+export const FIRST_INTENTS = 0xfd;
+
 export const POSITION_KEY = Uint8Array.of(TABLE.position);
 export const RESTORE_KEY = Uint8Array.of(TABLE.restore);
 export const IDS_KEY = Uint8Array.of(TABLE.ids);

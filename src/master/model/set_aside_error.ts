@@ -1,5 +1,5 @@
 /**
- * The error for the path of a file that a waiting rename has set aside (commands/replay/).
+ * The error for the path of a file that a waiting rename has set aside (migration/).
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";

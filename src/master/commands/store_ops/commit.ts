@@ -10,7 +10,7 @@ import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { lastOf } from "../../model/inode_tree.ts";
 import { type HeldEntry, type IntentRow, isMove } from "../../model/intent.ts";
 import { keepRefusal } from "../../model/past_refusals.ts";
-import { reserves, SINCE } from "../../model/rules.ts";
+import { reserves } from "../../model/rules.ts";
 import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
 import { noteStored } from "../../model/stored_times.ts";
 import {
@@ -21,10 +21,10 @@ import {
   type Outcome,
 } from "../context.ts";
 import { replaceResult } from "../first_results.ts";
-import { atPresent, directoryMoves, settleApplied } from "../replay/rollback.ts";
 import { fileMoved, fileSettled } from "../under_store_facts.ts";
 import { distrust } from "../unlink.ts";
 import { noteDeparture } from "./emptied_directories.ts";
+import { showKept } from "./kept_paths.ts";
 
 /** Maximum number of refused intents that are kept; later ones are only logged as events. */
 export const REFUSED_MAX = 10_000;
@@ -82,7 +82,7 @@ function commit(
   { entry }: HeldEntry,
   check: Check,
 ) {
-  const { editor, timeMs } = context;
+  const { editor } = context;
   const { command: held, principal } = entry;
   const command = held.kind === "publishFile" ? { ...held, contentHash: ufsFingerprint } : held;
   // Permissions were checked before the store was changed.
@@ -97,7 +97,7 @@ function commit(
     if (!isRockpoolError(error)) throw error;
     return `The under store was changed, but not the namespace: ${error.message}`;
   }
-  const { value } = apply({ editor, principal, timeMs });
+  const { value } = apply({ ...context, principal });
   replaceResult(editor, entry, { value, intentIds: [] });
   editor.noteApplied(command);
   editor.noteCommitted(id, value);
@@ -145,8 +145,7 @@ export function intentsDone(
 ): Outcome {
   const { editor } = context;
   const { view } = editor;
-  const isRefused = outcomes.some(({ refusal }) => refusal !== null);
-  const moves = isRefused && view.rules() >= SINCE.rollback ? directoryMoves(view) : [];
+  const rollback = context.replay.rollback(context, outcomes);
   for (const outcome of outcomes) {
     const { id, refusal } = outcome;
     const found = view.intent(id);
@@ -157,7 +156,7 @@ export function intentsDone(
       drop(context, id, { ...found, held: found.held }, refusal);
       continue;
     }
-    const action = atPresent(found.action, id, moves);
+    const action = rollback.atPresent(id, found.action);
     if (action.kind === "commitFile") fileSettled(context, action, outcome);
     else if (isMove(action) && refusal === null) fileMoved(editor, action.inodeId, outcome);
     if (refusal === null && (action.kind === "makeDirectory" || action.kind === "commitFile"))
@@ -166,7 +165,9 @@ export function intentsDone(
     // The empty target of a rename stays in the namespace if the store rejects the move.
     else if (action.kind === "remove" && refusal === null && reserves(view))
       directoryNotStored(context, action.ufsPath);
-    const row = settleApplied(context, found, outcome, moves);
+    if (refusal !== null && !isMove(action) && action.kind.startsWith("remove"))
+      showKept(editor, action.ufsPath);
+    const row = rollback.settle(found, outcome);
     // A file that could not be persisted is back in the persist table, so its intent is not kept.
     if (refusal === null || action.kind === "commitFile") editor.removeIntent(id);
     else keepRefused(context, id, { ...row, refusal });

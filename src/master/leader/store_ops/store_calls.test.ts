@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { LocalUnderFileSystem } from "../../../ufs/local/local_ufs.ts";
 import { Replica } from "../../commands/state_fixture.ts";
-import type { IntentAction } from "../../model/intent.ts";
+import type { StoreAction } from "../../model/intent.ts";
 import { execute } from "./store_calls.ts";
 
 test("a repeated removal takes a file that cannot be synced", async (t) => {
@@ -32,7 +32,7 @@ test("a repeated removal takes a file that cannot be synced", async (t) => {
   const ufsFingerprint = (await ufs.status(ufsPath))?.fingerprint ?? "";
   const { view } = new Replica().state;
   const attempt = { store: ufs, view, confirm() {}, mayBeDone: true, madeMs: 0 };
-  const run = (action: IntentAction) => execute(attempt, { id: 1, action }, async () => {});
+  const run = (action: StoreAction) => execute(attempt, { action }, async () => {});
   const attributes = { ufsPath, owner: null, group: null, mode: 0o600 };
   await assert.rejects(run({ kind: "setAttributes", ...attributes }), /EIO/);
   await run({ kind: "removeVersions", ufsPath, versions: [{ ufsFingerprint, lengthBytes: 4 }] });

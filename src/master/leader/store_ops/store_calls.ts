@@ -9,7 +9,6 @@ import { unreachable } from "../../../base/common/invariant.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { currentAction } from "../../commands/replay/old_actions.ts";
 import { versionsInStore } from "../../model/inode.ts";
 import { type ActionOf, type IntentRow, type StoreAction, ufsPathsOf } from "../../model/intent.ts";
 import { inodeAt } from "../../model/store_paths.ts";
@@ -42,13 +41,13 @@ export type StoreOutcome = {
  */
 export async function execute(
   attempt: Attempt,
-  intent: Pick<IntentRow, "action" | "held"> & { readonly id: number },
+  intent: Pick<IntentRow, "held"> & { readonly action: StoreAction },
   propose: Journal,
 ): Promise<StoreOutcome> {
   const { view, mayBeDone } = attempt;
   const journal: Journal = (command) =>
     propose(command).catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
-  const action = await currentAction(view, intent, (ufsPath) => olderAt(attempt, ufsPath));
+  const { action } = intent;
   let hasLooked = false;
   const confirm = () => {
     hasLooked = true; // drivers confirm once they have seen that the change is still to be made
@@ -160,7 +159,7 @@ async function setAttributes(attempt: Attempt, action: ActionOf<"setAttributes">
   if (!isExternal) await applyAttributes(attempt, action);
 }
 
-async function olderAt(attempt: Attempt, ufsPath: string) {
+export async function olderAt(attempt: Attempt, ufsPath: string) {
   const found = await statusAt(attempt, ufsPath);
   if (found === null || found.isDirectory) return [];
   if (

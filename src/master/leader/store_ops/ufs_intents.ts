@@ -33,7 +33,7 @@ import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import { identityOf } from "./publisher.ts";
 import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
-import { execute, type StoreOutcome } from "./store_calls.ts";
+import { execute, olderAt, type StoreOutcome } from "./store_calls.ts";
 
 /** Concurrent calls in one pool; more would only queue in the thread pool or the store. */
 const RUNNING_MAX = 16;
@@ -517,7 +517,11 @@ export class UfsIntents {
       stagedOf,
     };
     try {
-      return await execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
+      const older = (ufsPath: string) => olderAt(attempt, ufsPath);
+      const action = await state.migration.currentAction(state.view, { ...row, id }, older);
+      return await execute(attempt, { ...row, action }, (command) =>
+        proposer.propose(SYSTEM, command),
+      );
     } catch (error) {
       // A conditional delete is a single request.
       if (row.action.kind === "removeVersions" && changeCount === 1 && isUnsent(error))

@@ -1,7 +1,7 @@
 /**
  * The POSIX attributes of an inode. Pure.
  *
- * Mounts of 46ce0a8 kept two of them in extended attributes, which still count:
+ * Rows from below feature level 12 may have two of them in extended attributes:
  * ```
  * rockpool.link   the target of a symbolic link; the file is empty or has the same bytes
  * rockpool.times  JSON: { v: 1, mtime: [s, ns], atime: [s, ns], of: a directory's modifiedMs }

@@ -1,11 +1,11 @@
 /** Chains of renames over a file that only workers have, which the under store answers late. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { COMPLETE } from "../../leader/ufs_fixture.ts";
-import type { Command } from "../../model/command.ts";
-import { lastOf } from "../../model/inode_tree.ts";
-import { at, CREATE_FILE } from "../../namespace/master_fixture.ts";
-import { checkRows, INITIALIZE, Replica } from "../state_fixture.ts";
+import { checkRows, INITIALIZE, Replica } from "../commands/state_fixture.ts";
+import { COMPLETE } from "../leader/ufs_fixture.ts";
+import type { Command } from "../model/command.ts";
+import { lastOf } from "../model/inode_tree.ts";
+import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
 
 /** A namespace with some persisted files, and the cached one `/d/t`. */
 function setUp() {

@@ -4,25 +4,20 @@
  * @module
  */
 
-import { isFileId } from "../../../base/common/ids.ts";
-import { nameOf, parentOf } from "../../../base/common/path.ts";
-import type { IntentOutcome } from "../../model/command.ts";
-import { type FileInode, isSetAside } from "../../model/inode.ts";
-import type { NamespaceEditor } from "../../model/inode_editor.ts";
-import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
-import { type IntentAction, type IntentRow, isMove, type MoveAction } from "../../model/intent.ts";
-import { listedBefore } from "../../model/listed_before.ts";
-import { isUfsWithin } from "../../model/mount_table.ts";
-import { SINCE } from "../../model/rules.ts";
-import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
-import type { ChangeContext } from "../context.ts";
-import { toBePersisted } from "../create.ts";
-import { detach } from "../remove.ts";
-import { isStillWanted } from "../store_ops/refusals.ts";
-import { distrust } from "../unlink.ts";
-
-/** Entries that one refusal looks at, so that its time does not grow with the size of a tree. */
-const COVERING_MAX = 10_000;
+import { nameOf, parentOf } from "../../base/common/path.ts";
+import type { ChangeContext, Rollback } from "../commands/context.ts";
+import { toBePersisted } from "../commands/create.ts";
+import { detach } from "../commands/remove.ts";
+import { showAgain, showKept } from "../commands/store_ops/kept_paths.ts";
+import { isStillWanted } from "../commands/store_ops/refusals.ts";
+import type { IntentOutcome } from "../model/command.ts";
+import { type FileInode, isSetAside } from "../model/inode.ts";
+import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { lastOf, type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { type IntentAction, type IntentRow, isMove, type MoveAction } from "../model/intent.ts";
+import { isUfsWithin } from "../model/mount_table.ts";
+import { SINCE } from "../model/rules.ts";
+import { pathOfUfs } from "../model/store_paths.ts";
 
 type DirectoryMove = { readonly id: number; readonly from: string; readonly to: string };
 
@@ -31,7 +26,7 @@ function directoryMove({ id, action }: { id: number; action: MoveAction }): Dire
 }
 
 /** The renames of directories that the under stores have yet to make, in order. */
-export function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
+function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
   return view.intents(0, Infinity).flatMap(({ id, row: { action, refusal } }) => {
     if (refusal !== null || action.kind === "move" || !isMove(action)) return [];
     if (view.inode(action.inodeId)?.kind !== "directory") return [];
@@ -40,7 +35,7 @@ export function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
 }
 
 /** A change with the paths that it has after later renames of directories above it. */
-export function atPresent<T extends IntentAction>(
+function atPresent<T extends IntentAction>(
   action: T,
   id: number,
   moves: readonly DirectoryMove[],
@@ -93,8 +88,18 @@ function redirectLater(editor: NamespaceEditor, id: number, refused: MoveAction)
   }
 }
 
+export function rollback(context: ChangeContext, outcomes: readonly IntentOutcome[]): Rollback {
+  const { view } = context.editor;
+  const isRefused = outcomes.some(({ refusal }) => refusal !== null);
+  const moves = isRefused && view.rules() >= SINCE.rollback ? directoryMoves(view) : [];
+  return {
+    atPresent: (id, action) => atPresent(action, id, moves),
+    settle: (found, outcome) => settle(context, found, outcome, moves),
+  };
+}
+
 /** Ends an intent whose command was applied at once. @returns its row, with its present paths */
-export function settleApplied(
+function settle(
   context: ChangeContext,
   found: IntentRow,
   { id, refusal }: IntentOutcome,
@@ -104,7 +109,8 @@ export function settleApplied(
   const { view } = editor;
   const row = { ...found, action: atPresent(found.action, id, moves) };
   if (refusal !== null) {
-    undoRefusedChange(context, id, row.action, moves);
+    if (isMove(row.action) && row.action.kind !== "move")
+      undoRename(context, id, row.action, moves);
     if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
       row.isTakenBack = view.rules() >= SINCE.rollback;
       if (row.isTakenBack) redirectLater(editor, id, found.action);
@@ -122,64 +128,21 @@ export function settleApplied(
  * @param id that of the intent
  * @param action with its present paths
  */
-function undoRefusedChange(
+function undoRename(
   context: ChangeContext,
   id: number,
-  action: IntentAction,
+  action: MoveAction,
   moves: readonly DirectoryMove[],
 ): void {
   const { editor } = context;
-  switch (action.kind) {
-    case "remove":
-    case "removeFile":
-    case "removeKnown":
-    case "removeVersions":
-      showAgain(context, action.ufsPath);
-      if (editor.view.rules() >= SINCE.rollback) showCovered(editor, action.ufsPath);
-      break;
-    case "rename":
-    case "renameNew":
-    case "renameOver":
-    case "renameOverVersions": {
-      const isTakenBack = moveBack(context, action);
-      // The store still has there what was removed or moved on since.
-      if (!isTakenBack && editor.view.rules() >= SINCE.rollback) {
-        showAgain(context, action.fromUfsPath);
-        showCovered(editor, action.fromUfsPath);
-      }
-      const file = setAsideBy(editor.view, action);
-      if (file === null) break;
-      const isSpared =
-        isTakenBack || hasMovedOn(editor.view, id, action) || makeWay(context, action);
-      if (isSpared && giveNameBack(context, file, action.toUfsPath)) break;
-      if (!handOver(editor, file, id, action, moves)) editor.removeInode(file);
-      break;
-    }
-  }
-}
-
-/** Lists the parent directory again, so that entries that still exist in the store appear. */
-function showAgain(context: ChangeContext, ufsPath: string): void {
-  const { editor } = context;
-  const path = pathOfUfs(editor.mounts(), ufsPath);
-  const directory = path === null ? null : targetOf(editor.view.walk(parentOf(path)));
-  if (directory?.kind === "directory") distrust(editor, directory.id);
-}
-
-/** Lists the directories again that have taken the name of a tree which the store has kept. */
-function showCovered(editor: NamespaceEditor, ufsPath: string): void {
-  const top = inodeAt(editor.view, ufsPath);
-  if (top?.kind !== "directory") return;
-  const directories = [top.id];
-  let left = COVERING_MAX;
-  for (const id of directories) {
-    const directory = editor.directory(id);
-    if (directory.isInUfs) distrust(editor, id);
-    else editor.put(listedBefore(directory));
-    const children = left > 0 ? editor.view.children(id, null, left) : [];
-    left -= children.length;
-    for (const child of children) if (!isFileId(child.id)) directories.push(child.id);
-  }
+  const isTakenBack = moveBack(context, action);
+  // The store still has there what was removed or moved on since.
+  if (!isTakenBack && editor.view.rules() >= SINCE.rollback) showKept(editor, action.fromUfsPath);
+  const file = setAsideBy(editor.view, action);
+  if (file === null) return;
+  const isSpared = isTakenBack || hasMovedOn(editor.view, id, action) || makeWay(context, action);
+  if (isSpared && giveNameBack(context, file, action.toUfsPath)) return;
+  if (!handOver(editor, file, id, action, moves)) editor.removeInode(file);
 }
 
 /** @returns whether the inode has its old name again */
@@ -197,7 +160,7 @@ function moveBack(context: ChangeContext, action: MoveAction): boolean {
   if (!isFree || parent.kind !== "directory" || !parent.isInUfs) return false;
   editor.unlink(inode, timeMs);
   editor.link(parent.id, { ...inode, parentId: parent.id, name, modifiedMs: timeMs }, timeMs);
-  showAgain(context, action.toUfsPath); // shows the file that the rename should have replaced
+  showAgain(editor, action.toUfsPath); // shows the file that the rename should have replaced
   return true;
 }
 

@@ -11,10 +11,10 @@
  */
 import { row, uint } from "../../base/common/codec.ts";
 import type { KeyValueReader } from "../../base/kv/kv.ts";
-import type { NamespaceEditor } from "./inode_editor.ts";
-import { rulesOf } from "./rules.ts";
+import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { FIRST_INTENTS } from "../model/row_keys.ts";
+import { rulesOf } from "../model/rules.ts";
 
-export const FIRST_INTENTS = 0xfd;
 const KEY = Uint8Array.of(FIRST_INTENTS);
 const endRow = row(uint);
 

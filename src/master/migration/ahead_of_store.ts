@@ -4,21 +4,13 @@
  * @module
  */
 
-import { type Inode, NO_PARENT, versionsInStore } from "../../model/inode.ts";
-import type { NamespaceEditor } from "../../model/inode_editor.ts";
-import { targetOf, type Walk } from "../../model/inode_tree.ts";
-import type { IntentAction, MoveAction } from "../../model/intent.ts";
-import { SINCE } from "../../model/rules.ts";
-import { type ChangeContext, ensureInUfs, ufsPathOf } from "../context.ts";
-import { free, noteAbandoned } from "../unlink.ts";
-
-/**
- * Treatment of a removed path in the under store. "removeTree" removes everything that the
- * namespace knows, and keeps what others put there; under the rules of the first release it removes
- * everything, as "removeAll" does. "removeExpired" also keeps files that others have written since
- * the namespace saw them: these have no time to live.
- */
-export type InUfs = "keep" | "removeEmpty" | "removeTree" | "removeAll" | "removeExpired";
+import { type ChangeContext, ensureInUfs, type InUfs, ufsPathOf } from "../commands/context.ts";
+import { free, noteAbandoned } from "../commands/unlink.ts";
+import { type Inode, NO_PARENT, versionsInStore } from "../model/inode.ts";
+import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { targetOf, type Walk } from "../model/inode_tree.ts";
+import type { IntentAction, MoveAction } from "../model/intent.ts";
+import { SINCE } from "../model/rules.ts";
 
 /**
  * Removes an inode and everything below it from the tree.

@@ -2,16 +2,12 @@
  * Translates intents of rules before 12, which outlast an upgrade, into today's actions. Pure.
  * @module
  */
-import { isOfFirstRules } from "../../model/first_intents.ts";
-import { versionsInStore } from "../../model/inode.ts";
-import type { NamespaceView } from "../../model/inode_tree.ts";
-import {
-  type IntentAction,
-  isMove,
-  type MoveAction,
-  type StoreAction,
-} from "../../model/intent.ts";
-import { NO_VERSIONS, type StoreVersion } from "../../model/store_version.ts";
+
+import { versionsInStore } from "../model/inode.ts";
+import type { NamespaceView } from "../model/inode_tree.ts";
+import { type IntentAction, isMove, type MoveAction, type StoreAction } from "../model/intent.ts";
+import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
+import { isOfFirstRules } from "./first_intents.ts";
 
 type Versions = readonly StoreVersion[];
 

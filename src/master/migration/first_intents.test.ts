@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { COMPLETE, newFolder, WatchedUfs } from "../leader/ufs_fixture.ts";
+import { RULES } from "../model/rules.ts";
 import {
   at,
   CREATE_DIRECTORY,
@@ -12,7 +13,6 @@ import {
   until,
 } from "../namespace/master_fixture.ts";
 import { isOfFirstRules } from "./first_intents.ts";
-import { RULES } from "./rules.ts";
 
 test("a removal that waits during an update from rules 0 takes its file; a later one of a directory takes none", async () => {
   const rootUfsUri = newFolder();
