@@ -115,17 +115,17 @@ test("ReplicatedJournal applies known committed entries after a restart, without
   await cluster.settled(words);
   const [node] = cluster.nodes;
   assert.ok(node);
-  // The commit index is written when the log is idle. A close writes it at once.
-  for (const each of cluster.running) {
-    await each.journal?.close();
-    each.journal = null;
-  }
+  const committed = node.machine.words();
+  // A commit index causes no write of its own. The batch of a later entry makes it durable.
+  await cluster.propose("later");
+  await cluster.settled(["later"]);
+  for (const each of cluster.running) await cluster.kill(each);
   node.machine = new Memory();
   await cluster.start(node);
   await until("the log is applied", () =>
-    node.machine.applied.length === words.length ? true : undefined,
+    node.machine.applied.length >= committed.length ? true : undefined,
   );
-  assert.deepEqual([...node.machine.words()].sort(), [...words].sort());
+  assert.deepEqual(node.machine.words().slice(0, committed.length), committed);
   assert.equal(node.journal?.isServing(), false);
   await cluster.stop();
 });
