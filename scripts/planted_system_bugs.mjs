@@ -170,9 +170,9 @@ export const PLANTED_BUGS = [
     plot: "disturbedWriter",
     seed: 6472,
     file: "src/client/write/file_out_stream.ts",
-    find: "await master.removeIncomplete(this.status, null);",
+    find: "await this.#context.master.removeIncomplete(this.status, null);",
     replace:
-      "if (await master.exists(path, null)) await master.removeIncomplete(this.status, null);",
+      "if (await this.#context.master.exists(this.status.path, null)) await this.#context.master.removeIncomplete(this.status, null);",
   },
   {
     name: "evictedFileUnlisted",

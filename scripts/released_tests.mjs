@@ -1,12 +1,11 @@
 /**
  * Runs the black-box tests of the last release, unchanged, against this build: a copy of the
  * checkout gets that release's `test/`. Only the tests in test/released_differences.json may fail.
- * Their imports follow the sources that have moved (moved_sources.mjs).
+ * Their imports follow the sources that have moved (moved_sources.mjs). Tests that start a still
+ * older release are skipped.
  *
  *   npm run test:released                       the suites with real processes
  *   npm run test:released -- test/process/s3    the files whose path begins so
- *   npm run test:released -- --changed          the files that were edited or deleted since
- *   npm run test:released -- --release=14cedc8  the tests of an earlier release
  *
  * Other flags are those of process_tests.mjs.
  */
@@ -23,12 +22,11 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { followMoves, isEdited } from "./moved_sources.mjs";
+import { followMoves } from "./moved_sources.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import { countsText } from "./run_bundles.mjs";
 import "./help.mjs";
 
-const RELEASE = "--release=";
 const SUITES = [
   ...["process/", "interop/", "failover/", "smoke/", "browser/", "hosts/", "edge/"],
   ...[
@@ -44,50 +42,26 @@ const SUITES = [
   ...["engines/spark_secured", "engines/hadoop", "engines/tables", "alluxio/metadata"],
 ].map((prefix) => `test/${prefix}`);
 
-/** What may differ from a later release may also differ from this one. The newest is listed first. */
-function releaseNamed(name) {
-  const all = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
-  const names = all.map((one) => one.release);
-  const at = names.indexOf(name ?? names[0]);
-  if (at < 0) {
-    console.error(`Unknown release ${name}. Choose one of ${names.join(", ")}`);
-    process.exit(2);
-  }
-  return {
-    release: names[at],
-    differences: all.slice(0, at + 1).flatMap((one) => one.differences),
-  };
-}
-
-const given = process.argv.slice(2);
-const { release, differences } = releaseNamed(
-  given.find((word) => word.startsWith(RELEASE))?.slice(RELEASE.length),
-);
+const { release, differences } = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
 
 const git = (...words) => execFileSync("git", words, { maxBuffer: 1024 ** 3 });
 const linesOf = (bytes) => String(bytes).split("\n").filter(Boolean);
 
-function changedFiles() {
-  return linesOf(git("diff", "--name-only", "--no-renames", "--diff-filter=MD", release, "test"))
-    .filter((path) => path.endsWith(".test.ts"))
-    .filter((path) => SUITES.some((prefix) => path.startsWith(prefix)))
-    .filter(
-      (path) =>
-        !existsSync(path) ||
-        isEdited(String(git("show", `${release}:${path}`)), readFileSync(path, "utf8")),
-    );
+/** This build does not serve the peers of releases before the last. */
+function skipOlderReleases(folder) {
+  const path = join(folder, "test/process/released_build.ts");
+  const source = readFileSync(path, "utf8");
+  const skipping = source.replace(/^export function hasRelease\(.*\{$/m, "$& return false;");
+  if (skipping === source) throw new Error(`${path} no longer declares hasRelease`);
+  writeFileSync(path, skipping);
 }
 
 function assemble(folder) {
   const sources = linesOf(git("ls-files", "-co", "--exclude-standard", "--", ":!test"));
-  // Releases had test/rpc in src/. The build comes last, so that it is newer than its sources.
-  for (const path of [
-    ...sources,
-    "test/rpc",
-    "src/network/proto/gen",
-    "workers-runtime/dist",
-    "dist",
-  ].filter(existsSync))
+  // The build comes last, so that it is newer than its sources.
+  for (const path of [...sources, "src/network/proto/gen", "workers-runtime/dist", "dist"].filter(
+    existsSync,
+  ))
     cpSync(path, join(folder, path), {
       recursive: true,
       verbatimSymlinks: true,
@@ -102,6 +76,7 @@ function assemble(folder) {
     const copy = join(folder, path);
     if (path.endsWith(".ts")) writeFileSync(copy, followMoves(readFileSync(copy, "utf8")));
   }
+  skipOlderReleases(folder);
   chmodSync(folder, 0o755); // some tests run commands as other users
 }
 
@@ -148,7 +123,7 @@ function judge(output) {
   for (const { file, test } of failuresIn(output)) {
     const known = differences.find((one) => one.file === file && one.test === test);
     console.log(
-      `${known ? "Differs" : "BROKEN"}: ${file}: ${test}${known ? `\n  ${known.reason}` : ""}`,
+      `${known ? "Differs" : "BROKEN"}: ${file}: ${test}${known ? `\n  Upgrade step: ${known.upgradeStep}` : ""}`,
     );
     if (!known) failed += 1;
   }
@@ -156,15 +131,12 @@ function judge(output) {
   return failed === 0;
 }
 
-const flags = given.filter((word) => /^--(?!changed$|release=)/.test(word));
-const named = given.filter((word) => !word.startsWith("--"));
-const fallback = named.length === 0 ? SUITES : [];
-const files = [...named, ...(given.includes("--changed") ? changedFiles() : fallback)];
-if (files.length === 0) console.log(`No black-box test has changed since ${release}`);
-else {
-  buildIfStale();
-  const folder = mkdtempSync(join(tmpdir(), "rockpool-released-"));
-  process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
-  assemble(folder);
-  process.exitCode = judge(await runTests(folder, [...files, ...flags])) ? 0 : 1;
-}
+const given = process.argv.slice(2);
+const namesFiles = given.some((word) => !word.startsWith("--"));
+buildIfStale();
+const folder = mkdtempSync(join(tmpdir(), "rockpool-released-"));
+process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+assemble(folder);
+process.exitCode = judge(await runTests(folder, namesFiles ? given : [...SUITES, ...given]))
+  ? 0
+  : 1;

@@ -18,8 +18,7 @@ import "../help.mjs";
 /** Older changes have no say in the choice. */
 const COMMITS_MAX = 100;
 const FAILURE_LINES = 100;
-/** The first that occurs counts, since the files of the last release may fail as listed. */
-const FAILURE_MARKS = [/^BROKEN: /, /^\[[\d/]+\] (FAILED|TIMED OUT) /, /^Seed \d+ FAILS/];
+const FAILURE_MARKS = [/^\[[\d/]+\] (FAILED|TIMED OUT) /, /^Seed \d+ FAILS/];
 
 function readHistory() {
   const git = (...words) => execFileSync("git", words, { encoding: "utf8", maxBuffer: 1 << 28 });

@@ -17,7 +17,6 @@ const JOURNAL = below("src", "consensus/raft/ consensus/journal/");
 const SHARED_JOURNAL = below("src", "consensus/ufs_journal/ consensus/zookeeper/");
 const JAVA_API = below("src", "network/proto/ master/services/ worker/streams/");
 const BUCKETS = below("src", "ufs/s3/ master/leader/store_ops/ master/leader/sync/");
-const UPGRADES = below("test/process", "mount_upgrade released rolling_upgrade");
 const OPERATIONS = [
   ...below("src", "client/admin/ daemon/journal/ master/health/ tools/local/rolling"),
   ...["conf/alerts.yml", "docs/runbook/", "test/services/operations.ts"],
@@ -54,7 +53,11 @@ export const CORE = [
       ...below("test/process", "mount_signals mount_threads s3. small_files tls workers"),
     ],
   },
-  { name: "upgrades", seconds: 540, files: UPGRADES },
+  {
+    name: "upgrades",
+    seconds: 220,
+    files: below("test/process", "mount_upgrade released rolling_upgrade"),
+  },
   { name: "java-client", seconds: 340, files: ["test/interop/"] },
   { name: "write-counts", seconds: 80, files: ["test/services/write_counts"] },
   // These depend most on the internals of Node.
@@ -76,12 +79,6 @@ export const CORE = [
     node: 24,
     command:
       "node scripts/unit.mjs src/network/h2 src/network/tls src/base/kernels src/consensus/journal/codec src/data_plane src/base/world/node_probes",
-  },
-  // The files of "upgrades" differ from those of each release, because they gain that release.
-  {
-    name: "last-release",
-    seconds: 210,
-    command: `npm run test:released -- --changed test/smoke/ --except=${UPGRADES.join(" --except=")}`,
   },
 ];
 
@@ -137,7 +134,7 @@ export const ROTATION = [
   },
   {
     name: "backups",
-    seconds: 250,
+    seconds: 150,
     files: below("test/process", "backup"),
     watches: below("src", "master/backup/ master/model/ base/kv/"),
   },
@@ -167,7 +164,7 @@ export const ROTATION = [
   },
   {
     name: "edge",
-    seconds: 380,
+    seconds: 280,
     files: ["test/edge/"],
     watches: ["src/front_ends/edge/", "workers-runtime/"],
   },

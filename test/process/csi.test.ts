@@ -18,12 +18,11 @@ import { allMounts, detach } from "../../src/front_ends/fuse/kernel/mount_point.
 import { Controller, Node, type StageRequestInit } from "../../src/network/proto/gen/csi.ts";
 import type { MethodShape } from "../../src/network/rpc/service.ts";
 import { LocalCluster } from "./local_cluster.ts";
-import { buildRelease, hasRelease } from "./released_build.ts";
+import { buildRelease, hasRelease, LAST_RELEASE } from "./released_build.ts";
 import { hasProgram, reasonNotToMount } from "./this_host.ts";
 
 const run = promisify(execFile);
 const SANITY_VERSION = "v5.6.0";
-const RELEASE = "1cb65bf";
 const MiB = 1024 * 1024;
 const capability = { mount: {}, accessMode: { mode: 5 } };
 const { CreateVolume, DeleteVolume, ControllerExpandVolume } = Controller.methods;
@@ -261,10 +260,10 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     assert.equal(await readFile(`${await publish()}/f`, "utf8"), "new");
   });
 
-  test(`takes over a volume that ${RELEASE} has staged`, {
-    skip: !hasRelease(RELEASE),
+  test(`takes over a volume that ${LAST_RELEASE} has staged`, {
+    skip: !hasRelease(LAST_RELEASE),
   }, async (t) => {
-    const released = resolve(buildRelease(RELEASE), "../../bin/rockpool");
+    const released = resolve(buildRelease(LAST_RELEASE), "../../bin/rockpool");
     await kill(driver);
     driver = await start("csi", released);
     const volumeId = await create("released");

@@ -1,5 +1,5 @@
 /**
- * This build takes over a mount of a release, from the state that the release's process has saved.
+ * This build takes over a mount of the last release, from the state that its process has saved.
  * @module
  */
 import assert from "node:assert/strict";
@@ -11,10 +11,9 @@ import { join, resolve } from "node:path";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 import { useMount } from "./mounted_cluster.ts";
-import { buildRelease, hasRelease } from "./released_build.ts";
+import { buildRelease, hasRelease, LAST_RELEASE } from "./released_build.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-const RELEASES = ["3efe416"];
 const MIB = 1024 * 1024;
 
 /** Holds a lock and begins two files. When its input ends, it appends a removed file to both. */
@@ -28,12 +27,9 @@ syswrite(STDOUT, "ready"); <STDIN>;
 my $rest = <$gone>;
 for my $file (@drafts) { syswrite($file, $rest); close($file) }`;
 
-for (const release of RELEASES)
-  describe(`a mount of ${release}`, { skip: reasonNotToMount() || !hasRelease(release) }, () =>
-    takeOverFrom(release),
-  );
+const skip = reasonNotToMount() || !hasRelease(LAST_RELEASE);
 
-function takeOverFrom(release: string): void {
+describe(`a mount of ${LAST_RELEASE}`, { skip }, () => {
   const mounted = useMount();
   const { at, text } = mounted;
   const logs = () => `-Dalluxio.logs.dir=${join(mounted.cluster.dir, "mount-logs")}`;
@@ -41,7 +37,7 @@ function takeOverFrom(release: string): void {
   async function remountWithRelease(): Promise<void> {
     assert.equal((await mounted.unmount(0)).exit, 0);
     await promisify(execFile)(process.execPath, [
-      ...[buildRelease(release), "mount", "-o", "recover", logs()],
+      ...[buildRelease(LAST_RELEASE), "mount", "-o", "recover", logs()],
       `-Dalluxio.master.rpc.addresses=${mounted.cluster.masters.join()}`,
       `-Drockpool.mount.spool.path=${join(mounted.cluster.dir, "spool")}`,
       ...["/", at(".")],
@@ -87,7 +83,7 @@ function takeOverFrom(release: string): void {
       promisify(execFile)(process.execPath, [cli, "fuse", "restart", logs(), at(".")]);
     await write(0, 3 * MIB);
     await overwrite(10);
-    await restartWith(buildRelease(release));
+    await restartWith(buildRelease(LAST_RELEASE));
     assert.equal(await runsThisBuild(), false);
     await write(3 * MIB, 5 * MIB);
     await restartWith(resolve("dist/cli.cjs"));
@@ -110,4 +106,4 @@ function takeOverFrom(release: string): void {
     await file.close();
     assert.ok(expected.equals(await mounted.files.readFile("/streamed")));
   });
-}
+});

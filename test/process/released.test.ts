@@ -1,6 +1,6 @@
 /**
  * Data of released builds. Promise under test: a cluster that an older build has written opens
- * whole with this one, from its rows and from its journal alone.
+ * whole with this one, from its rows and from its journal alone, also while one master is down.
  *
  * `test/released/BUILD/` holds the folder of a local cluster, and its namespace as that build
  * listed it, with the MD5 of each file. The journal knows its masters by their ports, and the
@@ -13,7 +13,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { RULES } from "../../src/master/model/rules.ts";
+import { MINIMUM_RULES } from "../../src/master/model/rules.ts";
 import { isolate } from "./isolation.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { listOf } from "./whole_listing.ts";
@@ -23,13 +23,9 @@ const RELEASED = "test/released";
 const PLACE = "/tmp/rel1";
 /** A mount whose store was not kept with the data. */
 const ELSEWHERE = /^\/m2(\/|$)/;
-const FEATURE_LEVELS: Readonly<Record<string, number>> = {
-  "46ce0a8": 11,
-  "14cedc8": 12,
-  "1cb65bf": 13,
-  "28799a2": 14,
-  a99835b: 15,
-};
+/** The first release with `MINIMUM_RULES`. A leader raises the level of earlier ones by itself. */
+const AT_MINIMUM_LEVEL = "3efe416";
+const ADDED = "/added-after-the-upgrade";
 const OWN_OPTIONS = process.env["NODE_OPTIONS"] ?? "";
 const DAY_MS = 86_400_000;
 
@@ -73,13 +69,9 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       // This one reads its whole journal again.
       rmSync(join(PLACE, "data/master-2/metastore"), { recursive: true });
       setClocksAfter(expected);
-      await cluster.startAll();
-      await cluster.until(
-        "the upgrade is finished",
-        async () =>
-          FEATURE_LEVELS[build] === RULES ||
-          cluster.log("master", await cluster.leader()).includes(`rulesAdopted rules=${RULES}`),
-      );
+      // Master 3 stays down at first.
+      await Promise.all([1, 2].map((number) => cluster.startProcess("master", number)));
+      await Promise.all([1, 2].map((number) => cluster.startProcess("worker", number)));
       files = await FileSystem.connect({ masters: cluster.masters });
     });
     after(async () => {
@@ -103,15 +95,35 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       return listOf(files, ELSEWHERE);
     }
 
+    async function elect(number: number): Promise<void> {
+      const heir = cluster.journalAddress(number);
+      if ((await cluster.leader()) !== number)
+        assert.equal((await cluster.cli("journal", "quorum", "elect", "-address", heir)).exit, 0);
+      await cluster.until(
+        `master ${number} leads`,
+        async () => (await cluster.leader()) === number,
+      );
+    }
+
     test("its namespace and files are as they were", async () => {
+      await elect(1);
       assert.deepEqual(await listed(), expected);
     });
 
     test("a master that reads all entries again comes to the same", async () => {
-      const heir = cluster.journalAddress(2);
-      if ((await cluster.leader()) !== 2)
-        assert.equal((await cluster.cli("journal", "quorum", "elect", "-address", heir)).exit, 0);
-      await cluster.until("master 2 leads", async () => (await cluster.leader()) === 2);
+      await elect(2);
       assert.deepEqual(await listed(), expected);
+    });
+
+    test("it has today's features while a master is down, which catches up later", async () => {
+      const logs = [1, 2].map((number) => cluster.log("master", number)).join();
+      if (build !== AT_MINIMUM_LEVEL)
+        assert.ok(logs.includes(`rulesAdopted rules=${MINIMUM_RULES}`));
+      await files.writeFile(ADDED, "staged", { isStaged: true, writeType: "CACHE_THROUGH" });
+      const before = await listed();
+      await cluster.startProcess("master", 3);
+      await elect(3);
+      assert.deepEqual(await listed(), before);
+      assert.equal(Buffer.from(await files.readFile(ADDED)).toString(), "staged");
     });
   });

@@ -3,9 +3,14 @@
  * @module
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, realpathSync } from "node:fs";
+import { cpSync, readFileSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { cachedFolder } from "../tool_cache.ts";
+
+/** The commit of the last release, the only one whose processes may run beside this build's. */
+export const LAST_RELEASE: string = JSON.parse(
+  readFileSync("test/released_differences.json", "utf8"),
+).release;
 
 /** Whether this clone has the commit. Prints a warning if not. */
 export function hasRelease(release: string): boolean {
@@ -14,7 +19,7 @@ export function hasRelease(release: string): boolean {
   });
   if (status !== 0)
     console.log(
-      `\n!!! SKIPPED: the update from ${release}, which the history of this clone does not reach. Fetch all of it !!!\n`,
+      `\n!!! SKIPPED: the upgrade from ${release}, which the history of this clone does not reach. Fetch all of it !!!\n`,
     );
   return status === 0;
 }

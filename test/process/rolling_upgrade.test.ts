@@ -1,5 +1,5 @@
 /**
- * Every master and worker of a released cluster is upgraded in turn, while clients of both builds
+ * Every master and worker of the last release is upgraded in turn, while clients of both builds
  * write, rename, read and delete. No client sees an error, errors keep their reasons at each stage,
  * and in the end the namespace and the under store hold exactly what was acknowledged.
  * @module
@@ -13,16 +13,9 @@ import { pathToFileURL } from "node:url";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
-import { buildRelease, hasRelease } from "./released_build.ts";
+import { buildRelease, hasRelease, LAST_RELEASE } from "./released_build.ts";
 import { listOf } from "./whole_listing.ts";
 
-const RELEASES = [
-  { release: "46ce0a8", hasLeases: false },
-  { release: "14cedc8", hasLeases: true },
-  { release: "1cb65bf", hasLeases: true },
-  { release: "28799a2", hasLeases: true },
-  { release: "a99835b", hasLeases: true },
-];
 const UNDER_LOAD = /^\/load(\/|$)/;
 
 const contentOf = (path: string) => path.repeat(100);
@@ -55,13 +48,11 @@ class Load {
       await files.writeFile(`${path}.new`, contentOf(path), { writeType });
       await files.rename(`${path}.new`, path);
       this.names.add(`${this.rounds}`);
-      // New clients stage files only on upgraded masters.
-      const replacesAtEnd = !(files instanceof FileSystem);
       if (this.rounds % 2 === 0)
         await files.writeFile(path, contentOf(path), {
           writeType,
           isOverwrite: true,
-          replacesAtEnd,
+          isStaged: true,
         });
       const text = await textAt(files, path).catch(async (error: unknown) => {
         if (writeType !== "ASYNC_THROUGH" || workerRestart === null) throw error;
@@ -81,12 +72,7 @@ class Load {
   }
 }
 
-for (const from of RELEASES)
-  describe(`a rolling upgrade from ${from.release}`, { skip: !hasRelease(from.release) }, () =>
-    upgradeFrom(from),
-  );
-
-function upgradeFrom({ release, hasLeases }: (typeof RELEASES)[number]): void {
+describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELEASE) }, () => {
   let cluster: LocalCluster;
   let files: FileSystem;
   let oldFiles: FileSystem;
@@ -94,7 +80,7 @@ function upgradeFrom({ release, hasLeases }: (typeof RELEASES)[number]): void {
   const loads: Load[] = [];
 
   before(async () => {
-    const cli = buildRelease(release);
+    const cli = buildRelease(LAST_RELEASE);
     cluster = await LocalCluster.start({ masters: 3, workers: 2, cli });
     const { masters } = cluster;
     const old = await import(pathToFileURL(join(dirname(cli), "client.js")).href);
@@ -165,18 +151,10 @@ function upgradeFrom({ release, hasLeases }: (typeof RELEASES)[number]): void {
     await elect(first);
     await elect(leader); // it has applied the new leader's entries
     await upgrade("master", second);
-    const stage = () => files.writeFile("/load/staged", "x", { isStaged: true });
-    if (!hasLeases) await assert.rejects(stage(), /write leases/);
-    const unleased = await files.createFile("/load/unleased", { writeType: "CACHE_THROUGH" });
+    const open = await files.createFile("/load/open", { writeType: "CACHE_THROUGH" });
     await upgrade("master", leader);
-    await cluster.until("the masters grant leases", () =>
-      stage().then(
-        () => true,
-        () => false,
-      ),
-    );
-    await finished(unleased.end("begun before"));
-    assert.equal(await textAt(files, "/load/unleased"), "begun before");
+    await finished(open.end("begun before"));
+    assert.equal(await textAt(files, "/load/open"), "begun before");
     await expectService();
     await upgrade("worker", 2);
   });
@@ -197,7 +175,7 @@ function upgradeFrom({ release, hasLeases }: (typeof RELEASES)[number]): void {
       assert.deepEqual(new Set(storedIn((await files.getStatus(directory)).ufsPath)), names);
     }
   });
-}
+});
 
 /** Without temporary files, which a stopped worker may leave. */
 function storedIn(folder: string): readonly string[] {

@@ -1,7 +1,7 @@
 /**
- * A released cluster in ZooKeeper mode is upgraded as the runbook says, while Alluxio's Java client
- * and our own write. It has two masters, so no majority is left during a restart. The release has
- * loaded the journal into its namespace, since that lies in the root's store.
+ * A cluster of the last release in ZooKeeper mode is upgraded as the runbook says, while Alluxio's
+ * Java client and our own write. It has two masters, so no majority is left during a restart. Its
+ * journal lies in the root's store.
  * @module
  */
 import assert from "node:assert/strict";
@@ -13,16 +13,15 @@ import { JavaWriter, javaToolchain } from "../interop/java_client.ts";
 import { longestGapMs } from "../process/gaps.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { OwnWriter } from "../process/own_writer.ts";
-import { buildRelease, hasRelease } from "../process/released_build.ts";
+import { buildRelease, hasRelease, LAST_RELEASE } from "../process/released_build.ts";
 import { ZooKeeperServers } from "./zookeeper_servers.ts";
 
-const RELEASE = "a99835b";
 const java = javaToolchain();
 if (java.kind === "missing" && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1")
   throw new Error(`These tests need a JDK and Maven: ${java.why}`);
-const skip = java.kind === "missing" || !hasRelease(RELEASE);
+const skip = java.kind === "missing" || !hasRelease(LAST_RELEASE);
 
-describe(`an upgrade from ${RELEASE} with ZooKeeper`, { skip }, () => {
+describe(`an upgrade from ${LAST_RELEASE} with ZooKeeper`, { skip }, () => {
   const store = mkdtempSync(join(tmpdir(), "rockpool-zk-upgrade-"));
   let zookeeper: ZooKeeperServers;
   let cluster: LocalCluster;
@@ -40,9 +39,8 @@ describe(`an upgrade from ${RELEASE} with ZooKeeper`, { skip }, () => {
       `alluxio.master.mount.table.root.ufs=${store}`,
       `alluxio.master.journal.folder=${join(store, "journal")}`,
     ];
-    const cli = buildRelease(RELEASE);
+    const cli = buildRelease(LAST_RELEASE);
     cluster = await LocalCluster.start({ masters: 2, workers: 1, definitions, cli });
-    assert.match(await run("fs", "ls", "-R", "/journal"), /rockpool-journal/);
   });
   after(async () => {
     await cluster?.stop();
@@ -98,13 +96,13 @@ describe(`an upgrade from ${RELEASE} with ZooKeeper`, { skip }, () => {
           .log("master", number)
           .match(/main starting .*/g)
           ?.at(-1)
-          ?.includes(RELEASE),
+          ?.includes(LAST_RELEASE),
         false,
       );
   });
 
-  test("the journal has left the namespace, and cannot be removed through it", async () => {
-    await cluster.until("it is gone", async () => (await run("fs", "ls", "/journal")) === "");
+  test("the journal is not in the namespace, and cannot be removed through it", async () => {
+    assert.equal(await run("fs", "ls", "/journal"), "");
     const { stdout, stderr } = await cluster.cli("fs", "rm", "-R", "-U", "/journal");
     assert.match(`${stdout}${stderr}`, /holds the masters' journal/);
   });
