@@ -58,8 +58,8 @@ export type MasterState = {
   /** Handles the data that earlier releases have left in this state. */
   readonly migration: Migration;
   /**
-   * Continues to build this master's own indexes (store_indexes.ts), which are missing in stores of
-   * older builds.
+   * Continues to build this master's own indexes (store_indexes.ts), which are missing or outdated
+   * after an upgrade.
    * @returns whether they are complete
    */
   extendIndexes(rowsMax: number): boolean;

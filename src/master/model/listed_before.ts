@@ -4,7 +4,7 @@
  * While their store is away, listings may show what the cluster knows.
  *
  * The mark takes the place of the fingerprint, which directories do not have. Marks with a number,
- * as older builds restored them, hold until the children change.
+ * which a restore once wrote, hold until the children change.
  *
  * Pure.
  * @module

@@ -36,9 +36,8 @@ export function newHeadersOf(file: Inode | null): NewHeaders | undefined {
   return newHeadersBy({ xattr: file.xattr, revision, storedRevision }, mayReplace);
 }
 
-/** The tests of release 0.4.0, which run against this build, pass files without `xattr`. */
 export function newHeadersBy(
-  { xattr = {}, revision, storedRevision }: Pick<FileInfo, "xattr" | "revision" | "storedRevision">,
+  { xattr, revision, storedRevision }: Pick<FileInfo, "xattr" | "revision" | "storedRevision">,
   mayReplace = true,
 ): NewHeaders | undefined {
   const isChanged = revision > 0 || REWRITTEN in xattr;

@@ -41,7 +41,7 @@ function atStake(view: NamespaceView, inode: Inode): string | null {
   if (hasObjectMetadata(inode)) return "S3 metadata";
   if (inode.kind === "directory")
     return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
-  // The store has the links of older mounts as text.
+  // The store has a link that is kept in `rockpool.link` as text.
   return inode.extras?.special === undefined && linkTargetOf(inode) ? "symbolic-link flag" : null;
 }
 

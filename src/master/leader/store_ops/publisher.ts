@@ -207,7 +207,7 @@ async function findNamed(attempt: Attempt, own: Publication): Promise<string | n
   const there = await statusAt(attempt, ufsPath);
   if (there === null || !(await isAnyOf(attempt, [own], ufsPath, there))) return null;
   if (isFromClient && (await isAnyOf(attempt, replaces, ufsPath, there))) return null;
-  await adjust(attempt, own, ufsPath, there); // a leader of an older build does that last
+  await adjust(attempt, own, ufsPath, there); // the interrupted attempt may not have done that
   return there.fingerprint;
 }
 

@@ -37,7 +37,7 @@ export function differenceOf(
   hasOwners: boolean,
 ): Difference {
   if (inode === null) return fact === null ? NONE : { add: fact };
-  // Directories merge. The first release loaded those of buckets without a time.
+  // Directories merge. Feature level 0 loaded those of buckets without a time.
   if (inode.kind === "directory" && fact?.isDirectory === true)
     return inode.isInUfs && inode.createdMs !== 0 ? NONE : { add: fact };
   if (onlyAdds || !isSettled(view, inode)) return NONE;

@@ -3,9 +3,9 @@
  *
  * These stores copy the files of a renamed directory. A copy may get another etag, as in S3 for an
  * object of several parts, and always in Azure. The leader journals those (copied_files.ts), unless
- * the rename was interrupted or made by an older release. The copy also notes its former etags, but
- * a listing does not show them. So such a file is asked for once. Without that it would count as
- * replaced, and lose its extended attributes, its TTL and its cached blocks.
+ * the rename was interrupted or made below feature level 12. The copy also notes its former etags,
+ * but a listing does not show them. So such a file is asked for once. Without that it would count
+ * as replaced, and lose its extended attributes, its TTL and its cached blocks.
  * @module
  */
 

@@ -48,7 +48,7 @@ export async function followLink(
     const facts = file.posix ?? plainFacts(false, file.modifiedMs, file.accessedMs);
     return { ...underName(file, info), posix: { ...facts, type, linkTarget } };
   }
-  // A copy would become a link through the extended attribute that older mounts look for.
+  // A copy would become a link through the extended attribute `rockpool.link`.
   if (!isOpened) return { ...underName(info, info), lengthBytes: 0, blocks: [], xattr: {} };
   const what =
     linkTarget === null
