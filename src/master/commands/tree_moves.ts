@@ -80,8 +80,6 @@ export class TreeMoves {
   run<R>(wrapped: Command, journal: () => Promise<R>): Promise<R> {
     const command = innerOf(wrapped);
     switch (command.kind) {
-      case "createFile":
-      case "replaceFile":
       case "createDirectory":
       case "makeSpecial":
       case "completeFile":

@@ -30,28 +30,16 @@ export const RULES = 16;
  */
 export const MINIMUM_RULES = 16;
 
-/** The level from which each rule applies. A released entry never changes. */
+/** The level from which a command has each changed effect. A released entry never changes. */
 export const SINCE = {
-  /** The file of a dead writer is removed. */
-  abandonedFiles: 11,
-  /** One command ends a restore. */
-  atomicRestore: 11,
-  /** A change may depend on what its client has seen or written. */
-  conditionalChanges: 11,
-  /** A persist may be scheduled with a delay. */
-  delayedPersists: 11,
   /** An entry may have the time of the one before. */
   equalTimes: 11,
   /** A TTL that has ended leaves FREE as its inode's action. */
   freeAsTtlAction: 11,
   /** A file may be completed although blocks are missing. */
   gapsInBlocks: 11,
-  /** A leader skips ids that lost entries may have used. */
-  idGaps: 11,
   /** An inode without a time of creation gets one. */
   knownCreationTimes: 11,
-  /** Parents that a creation adds have a mode of their own. */
-  parentModes: 11,
   /** A rename may queue its file for the store. */
   persistingRenames: 11,
   /** The root mount may become read-only. */
@@ -66,27 +54,16 @@ export const SINCE = {
   temporaryCleanup: 11,
   /** Results for retries expire by time. */
   timedResults: 11,
-  /** A recursive delete may take files that the namespace does not know. */
-  uncheckedRemovals: 11,
   /** The name of a temporary file has the cluster and the time. */
   uniqueTemporaries: 11,
 
   /** A directory may change while it is synced. */
   concurrentSyncs: 12,
-  /** Sessions, with leases and locks. */
-  leases: 12,
   /** Links, special files, POSIX attributes, and renames onto directories. */
   posix: 12,
   /** A command is applied only after its under store has changed. */
   reservations: 12,
 
-  /** A new file may get its lease with its first commit. */
-  lazyLeases: 13,
-
-  /** A file may be changed while its writer has it open. */
-  amendments: 14,
-  /** A file whose name others have taken in the store may get another. */
-  conflictNames: 14,
   /** Attributes of an open file are set with its commit. */
   deferredAttributes: 14,
   /** A sync keeps a bucket's directory that the cluster has emptied. */

@@ -202,10 +202,8 @@ export function claimsOf(
 ): readonly Claim[] {
   const command = innerOf(wrapped);
   switch (command.kind) {
-    case "createFile":
-    case "replaceFile":
     case "createDirectory":
-      return onCreation(view, principal, command.path, command.kind !== "createDirectory").found;
+      return onCreation(view, principal, command.path, false).found;
     case "makeSpecial":
       return onNewName(view, command.path, principal.user, 0).found;
     case "link": {

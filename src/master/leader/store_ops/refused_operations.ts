@@ -33,9 +33,6 @@ function fieldsOf(command: Command): readonly (string | boolean)[] | null {
   switch (command.kind) {
     case "openFile":
       return ["create", command.file.path, command.file.isOverwrite];
-    case "createFile":
-    case "replaceFile":
-      return ["create", command.path, command.isOverwrite];
     case "remove":
       return [command.path, command.isRecursive, command.isAlluxioOnly];
     case "removeUnchecked":
