@@ -38,3 +38,20 @@ test("a form needs a file, after small fields that come once each", async () => 
   await assert.rejects(read(FIELDS + FIELDS), /key twice/);
   await assert.rejects(read(part("name=a", "x".repeat(70_000))), /too large/);
 });
+
+test("a form keeps a large file, names in UTF-8, and a file without a name", async () => {
+  const large = "0123456789\r\n-".repeat(100_000);
+  for (const [parameters, fileName] of [
+    ['name="FILE"; filename="grün 100%25.txt"', "grün 100%25.txt"],
+    ['name="file"', ""],
+  ] as const)
+    for (const size of [70_000, 2_000_000]) {
+      const found = await read(`${FIELDS}${part(parameters, large)}${FILE}--edge--\r\n`, size);
+      assert.deepEqual([found.fileName, found.content === large], [fileName, true]);
+    }
+});
+
+test("large fields are refused also when the file arrives with them", async () => {
+  const body = `${part("name=a", "x".repeat(70_000))}${FILE}--edge--\r\n`;
+  await assert.rejects(read(body, body.length), /too large/);
+});

@@ -3,6 +3,9 @@
  * stream. Parts after the file are ignored, so a form is authorized before its file is read.
  * @module
  */
+import type { Readable } from "node:stream";
+import type { BusboyInstance } from "@fastify/busboy";
+import { yieldToEvents } from "../../base/world/waiting.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 
 /** Bounds all that precedes the file, which anybody may send. */
@@ -19,83 +22,65 @@ export type Form = {
   readonly file: AsyncIterable<Uint8Array>;
 };
 
-/** Splits a stream at delimiters, which may span its pieces. */
-class Scanner {
-  readonly #source: AsyncIterator<Uint8Array>;
-  /** The line break makes the first boundary look like all others. */
-  #pending = Buffer.from("\r\n");
-  #textBytes = 0;
+const malformed = () => new S3Error("MalformedPOSTRequest");
 
-  constructor(source: AsyncIterator<Uint8Array>) {
-    this.#source = source;
+async function parserFor(contentType: string): Promise<BusboyInstance> {
+  const { Busboy } = await import("@fastify/busboy");
+  try {
+    return new Busboy({
+      headers: { "content-type": contentType },
+      isPartAFile: (name) => name?.toLowerCase() === "file",
+    });
+  } catch {
+    throw malformed(); // it has no boundary
   }
-
-  /** Yields the bytes before the delimiter, and skips that. */
-  async *until(delimiter: string): AsyncGenerator<Uint8Array> {
-    const length = Buffer.byteLength(delimiter);
-    for (;;) {
-      const at = this.#pending.indexOf(delimiter);
-      const end = at >= 0 ? at : Math.max(0, this.#pending.length - length + 1);
-      if (end > 0) yield new Uint8Array(this.#pending.subarray(0, end));
-      if (at >= 0) {
-        this.#pending = this.#pending.subarray(at + length);
-        return;
-      }
-      const { done, value } = await this.#source.next();
-      if (done === true) throw new S3Error("MalformedPOSTRequest");
-      this.#pending = Buffer.concat([this.#pending.subarray(end), value]);
-    }
-  }
-
-  async textUntil(delimiter: string): Promise<string> {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of this.until(delimiter)) {
-      this.#textBytes += piece.length;
-      if (this.#textBytes > FIELDS_BYTES_MAX)
-        throw new S3Error("MaxPostPreDataLengthExceededError");
-      pieces.push(piece);
-    }
-    return Buffer.concat(pieces).toString();
-  }
-
-  /** As `until`, and then drops the rest of the stream. */
-  async *lastUntil(delimiter: string): AsyncGenerator<Uint8Array> {
-    yield* this.until(delimiter);
-    while ((await this.#source.next()).done !== true);
-  }
-}
-
-/** A parameter of a header such as `form-data; name="key"`. */
-function parameterOf(header: string, wanted: string): string | undefined {
-  for (const [, name = "", quoted, bare] of header.matchAll(/;\s*(\w+)=(?:"([^"]*)"|([^;\s]*))/g))
-    if (name.toLowerCase() === wanted) return quoted ?? bare;
-  return undefined;
 }
 
 /**
- * Reads a form up to its file. The caller closes the source.
+ * Reads a form up to its file. The source is read only on demand, and the caller closes it.
  * @throws S3Error MalformedPOSTRequest, MaxPostPreDataLengthExceededError, InvalidArgument
  */
 export async function readForm(
   contentType: string,
   source: AsyncIterator<Uint8Array>,
 ): Promise<Form> {
-  const boundary = parameterOf(contentType, "boundary") ?? "";
-  if (boundary === "") throw new S3Error("MalformedPOSTRequest");
-  const delimiter = `\r\n--${boundary}`;
-  const scanner = new Scanner(source);
+  const parser = await parserFor(contentType);
   const fields = new Map<string, string>();
-  await scanner.textUntil(delimiter);
-  for (;;) {
-    const head = await scanner.textUntil("\r\n\r\n");
-    const disposition = /^content-disposition:.*/im.exec(head)?.[0] ?? "";
-    const name = parameterOf(disposition, "name")?.toLowerCase();
-    if (name === undefined) throw new S3Error("MalformedPOSTRequest");
-    if (name === "file") {
-      const fileName = parameterOf(disposition, "filename")?.split(/[/\\]/).at(-1) ?? "";
-      return { fields, fileName, file: scanner.lastUntil(delimiter) };
-    }
-    if (fields.has(name)) throw invalidArgument(name, "", `The form has the field ${name} twice.`);
-    fields.set(name, await scanner.textUntil(delimiter));
+  const files: { readonly name: string; readonly stream: Readable }[] = [];
+  const failures: S3Error[] = [];
+  const pieces: Uint8Array[] = [];
+  parser.on("error", () => failures.push(malformed()));
+  parser.on("field", (given: string | undefined, value) => {
+    const name = given?.toLowerCase();
+    if (files.length > 0) return;
+    if (name === undefined) failures.push(malformed());
+    else if (!fields.has(name)) fields.set(name, value);
+    else failures.push(invalidArgument(name, "", `The form has the field ${name} twice.`));
+  });
+  parser.on("file", (_, stream, name: string | undefined) => {
+    stream.on("error", () => failures.push(malformed())).resume();
+    if (files.push({ name: name ?? "", stream }) === 1)
+      stream.on("data", (piece: Buffer) => pieces.push(new Uint8Array(piece)));
+  });
+  /** @returns the number of bytes that the parser has got */
+  const feed = async () => {
+    const { done, value } = await source.next();
+    if (done === true) throw malformed();
+    parser.write(Buffer.from(value)); // its memory is used again
+    await yieldToEvents();
+    if (failures.length > 0) throw failures[0];
+    return value.length;
+  };
+  async function* contentOf(stream: Readable) {
+    for (; !stream.readableEnded; await feed()) yield* pieces.splice(0);
+    yield* pieces;
+    while ((await source.next()).done !== true);
+  }
+  for (let readBytes = 0; ; ) {
+    readBytes += await feed();
+    const [file] = files;
+    const fieldsBytes = file ? Buffer.byteLength([...fields].flat().join("")) : readBytes;
+    if (fieldsBytes > FIELDS_BYTES_MAX) throw new S3Error("MaxPostPreDataLengthExceededError");
+    if (file) return { fields, fileName: file.name, file: contentOf(file.stream) };
   }
 }
