@@ -5,26 +5,20 @@
 
 export type WebEntry = { readonly name: string; readonly isDirectory: boolean };
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"' };
-
-function plain(text: string): string {
-  return text.replace(/&(?:#(\d+)|#x([\da-f]+)|(amp|lt|gt|quot));/gi, (_, decimal, hex, name) => {
-    if (name !== undefined) return ENTITIES[String(name).toLowerCase()] ?? "";
-    const code = decimal === undefined ? Number.parseInt(hex, 16) : Number(decimal);
-    return code <= 0x10ffff ? String.fromCodePoint(code) : "\ufffd";
-  });
-}
+export type WebPage = {
+  readonly html: string;
+  readonly title: string;
+  /** The `href` of each link. */
+  readonly links: readonly string[];
+};
 
 /** Go's file server gives its lists no title, and nothing but links. */
 const BARE_LIST = /^(?:<(?:!doctype|meta) [^>]*>\n)*<pre>\n(?:<a [^<]*<\/a>\n)*<\/pre>\n$/;
 
 const PARENT_LINK = />\.\.\/<\/a>/i;
 
-const titleOf = (html: string) => plain(/<title[^>]*>([^<]*)/i.exec(html)?.[1] ?? "");
-
 /** Whether a page lists a directory. */
-export function isIndex(html: string, titles: readonly string[]): boolean {
-  const title = titleOf(html);
+export function isIndex({ html, title }: WebPage, titles: readonly string[]): boolean {
   return titles.some((words) => title.includes(words)) || BARE_LIST.test(html);
 }
 
@@ -32,11 +26,9 @@ export function isIndex(html: string, titles: readonly string[]): boolean {
  * Whether the page of a known directory lists it. Caddy and IIS end the title with its path, and
  * repositories of packages link to `../`.
  */
-export function isIndexAt(html: string, { pathname }: URL, titles: readonly string[]): boolean {
-  const isNamed = titleOf(html)
-    .trim()
-    .endsWith(decoded(pathname) ?? pathname);
-  return isNamed || PARENT_LINK.test(html) || isIndex(html, titles);
+export function isIndexAt(page: WebPage, { pathname }: URL, titles: readonly string[]): boolean {
+  const isNamed = page.title.trim().endsWith(decoded(pathname) ?? pathname);
+  return isNamed || PARENT_LINK.test(page.html) || isIndex(page, titles);
 }
 
 function decoded(text: string): string | null {
@@ -61,13 +53,10 @@ export function pathIn({ pathname }: URL): string {
  * lead to the parent, to other orders of the list, or elsewhere.
  * @param url of the page, with "/" at its end
  */
-export function entriesOf(html: string, url: URL): readonly WebEntry[] {
+export function entriesOf({ links }: WebPage, url: URL): readonly WebEntry[] {
   const found = new Map<string, WebEntry>();
   const folder = pathIn(url);
-  for (const [, double, single, bare] of html.matchAll(
-    /<a\s[^>]*?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s>"']+))/gi,
-  )) {
-    const href = plain(double ?? single ?? bare ?? "");
+  for (const href of links) {
     const target = URL.canParse(href, url.href) ? new URL(href, url) : null;
     if (target === null || target.host !== url.host || target.search !== "") continue;
     const path = pathIn(target);

@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, before, beforeEach, test } from "node:test";
 import { entriesOf, isIndex } from "./web_index.ts";
+import { parsePage } from "./web_page.ts";
 import { WebUnderFileSystem } from "./web_ufs.ts";
 
 const TITLES = ["Index of", "Directory listing for"];
@@ -138,14 +139,14 @@ test("a file with the title of a list is a file", async () => {
 
 test("the lists of Go's server need no title", () => {
   const head = '<!doctype html>\n<meta name="viewport" content="width=device-width">\n';
-  assert.equal(isIndex(`${head}<pre>\n<a href="a">a</a>\n</pre>\n`, TITLES), true);
-  assert.equal(isIndex("<pre>\n</pre>\n", TITLES), true);
-  assert.equal(isIndex("<pre>\nBack soon\n</pre>\n", TITLES), false);
+  assert.equal(isIndex(parsePage(`${head}<pre>\n<a href="a">a</a>\n</pre>\n`), TITLES), true);
+  assert.equal(isIndex(parsePage("<pre>\n</pre>\n"), TITLES), true);
+  assert.equal(isIndex(parsePage("<pre>\nBack soon\n</pre>\n"), TITLES), false);
 });
 
 test("links may escape the path of their directory in another way", () => {
   const url = new URL("http://host/a%3D%C3%A9(1)/");
-  assert.deepEqual(entriesOf('<a href="/a=%c3%a9%281%29/f">f</a>', url), [
+  assert.deepEqual(entriesOf(parsePage('<a href="/a=%c3%a9%281%29/f">f</a>'), url), [
     { name: "f", isDirectory: false },
   ]);
 });
@@ -184,10 +185,12 @@ test("entriesOf() takes what lies directly below a page, in the words of several
     <a href="x.tar.gz">x.tar.gz</a> <A class=d HREF='sub/'>sub/</A> <a href="a&amp;b">a&amp;b</a>
     <a href="http://host/pub/full">full</a> <a href="http://elsewhere/pub/no">no</a>
     <a href="/pub/rooted">rooted</a> <a href="sub/deeper">deeper</a> <a href="%ff">?</a>`;
-  assert.equal(isIndex(apache, TITLES), true);
-  assert.equal(isIndex("<title>News</title>", TITLES), false);
+  assert.equal(isIndex(parsePage(apache), TITLES), true);
+  assert.equal(isIndex(parsePage("<title>News</title>"), TITLES), false);
   assert.deepEqual(
-    entriesOf(apache, url).map(({ name, isDirectory }) => (isDirectory ? `${name}/` : name)),
+    entriesOf(parsePage(apache), url).map(({ name, isDirectory }) =>
+      isDirectory ? `${name}/` : name,
+    ),
     ["x.tar.gz", "sub/", "a&b", "full", "rooted"],
   );
 });
@@ -202,4 +205,12 @@ test("a read fails when the file gets another length and keeps its time", async 
     await assert.rejects(reader.read(Buffer.alloc(5), 0), { status: "FAILED_PRECONDITION" });
     await reader.close();
   }
+});
+
+test("parsePage() decodes all of HTML's entities, and finds no links in comments or scripts", () => {
+  const { title, links } = parsePage(
+    `<TITLE>Index&nbsp;of /</TITLE><!-- <a href="old"> --><script>"<a href=x>"</script>
+     <svg><title>icon</title></svg><A data-href="no" HREF=it&apos;s>1</A><a href="a&copy=1">2</a>`,
+  );
+  assert.deepEqual([title, links], ["Index\u00a0of /", ["it's", "a&copy=1"]]);
 });

@@ -30,7 +30,7 @@ import {
   type UfsStatus,
   type UnderFileSystem,
 } from "../under_file_system.ts";
-import { entriesOf, isIndex, isIndexAt, pathIn } from "./web_index.ts";
+import { entriesOf, isIndex, isIndexAt, pathIn, type WebPage } from "./web_index.ts";
 
 export type WebUfsOptions = {
   /** http://host:port */
@@ -198,7 +198,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
     // A document may have the title of a list, too.
     if (isPage && !/\.html?$/i.test(path)) {
       const page = await this.#call("GET", url);
-      if (isIndex(await this.#text(page), this.#options.titles)) return this.#statusOf(path, true);
+      if (isIndex(await this.#parse(page), this.#options.titles)) return this.#statusOf(path, true);
     }
     const lengthBytes = length === undefined ? await this.#measure(url) : Number(length);
     return { ...this.#statusOf(path, false), lengthBytes, ...versionOf(answer, lengthBytes) };
@@ -213,10 +213,11 @@ export class WebUnderFileSystem implements UnderFileSystem {
     throw this.#error(url, "the server does not tell its length", "UNIMPLEMENTED");
   }
 
-  async #text({ answer, url }: Answer): Promise<string> {
-    return text(answer).catch((error: unknown) => {
+  async #parse({ answer, url }: Answer): Promise<WebPage> {
+    const html = await text(answer).catch((error: unknown) => {
       throw this.#error(url, messageOf(error));
     });
+    return (await import("./web_page.ts")).parsePage(html);
   }
 
   list(path: string): Promise<readonly UfsStatus[] | null> {
@@ -227,15 +228,15 @@ export class WebUnderFileSystem implements UnderFileSystem {
     const plain = path.replace(/\/+$/, "");
     if ((await this.status(path))?.isDirectory !== true) return false;
     const page = await this.#call("GET", withSlash(this.#urlOf(path)));
-    const html = await this.#text(page);
+    const content = await this.#parse(page);
     // The status is that of servers that forbid lists, so recursive listings show the rest first.
-    if (!isIndexAt(html, page.url, this.#options.titles))
+    if (!isIndexAt(content, page.url, this.#options.titles))
       throw new RockpoolError(
         "PERMISSION_DENIED",
         `Cannot list ${page.url.href}: the server shows a page that is not a list of files`,
         "Read its files by their paths. If the page does list them all, add words of its title to alluxio.underfs.web.titles",
       );
-    const entries = [...entriesOf(html, page.url)];
+    const entries = [...entriesOf(content, page.url)];
     for (let some = entries.splice(0, PIECE); some.length > 0; some = entries.splice(0, PIECE)) {
       const found: UfsStatus[] = [];
       await forEachLimited(some, ASKED_AT_ONCE, async ({ name, isDirectory }) => {
