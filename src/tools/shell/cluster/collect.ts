@@ -7,13 +7,10 @@
  * @module
  */
 import { execFile } from "node:child_process";
-import { createWriteStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { createGzip } from "node:zlib";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import { askWeb, type WebAccess, type WebQuestion } from "../../../network/tls/ask_web.ts";
@@ -25,7 +22,7 @@ import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import { webAccessFor } from "../core/credentials.ts";
 import { maskSecrets, secretsAmong } from "../core/secrets.ts";
 import type { Session } from "../core/session.ts";
-import { TAR_END, tarFrame } from "../core/tar.ts";
+import { writeArchive } from "../core/tar.ts";
 
 /** Limit for a log, of which the end is kept. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -278,22 +275,14 @@ async function* archive(gathers: readonly Gather[], about: About, root: string) 
       for await (const { path, text, modifiedMs } of gather(about)) {
         if (about.session.console.signal.aborted) return;
         const bytes = Buffer.from(maskSecrets(text, about.secrets));
-        const { header, padding } = tarFrame(`${root}/${path}`, bytes.length, modifiedMs / 1000);
-        yield header;
-        yield bytes;
-        yield padding;
+        yield { path: `${root}/${path}`, bytes, modifiedMs };
       }
     } catch (error) {
       if (error instanceof UsageError) throw error;
       const bytes = Buffer.from(`${messageOf(error)}\n`);
-      const path = `${root}/failed-${gather.name}.txt`;
-      const { header, padding } = tarFrame(path, bytes.length, Date.now() / 1000);
-      yield header;
-      yield bytes;
-      yield padding;
+      yield { path: `${root}/failed-${gather.name}.txt`, bytes, modifiedMs: Date.now() };
     }
   }
-  yield TAR_END;
 }
 
 /** yyyyMMdd_HHmmss in local time. */
@@ -370,12 +359,8 @@ async function collectHere(
   const path = join(folder, `${root}.tar.gz`);
   const partial = `${path}.partial`;
   try {
-    await pipeline(
-      Readable.from(archive(gathers, about, `${root}/${hostname()}`)),
-      createGzip(),
-      createWriteStream(partial, { mode: 0o600 }),
-      { signal: session.console.signal },
-    );
+    const files = archive(gathers, about, `${root}/${hostname()}`);
+    await writeArchive(partial, files, session.console.signal);
     await rename(partial, path);
   } finally {
     await rm(partial, { force: true });
