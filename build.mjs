@@ -120,14 +120,14 @@ async function buildDaemons() {
 
 /**
  * The command line: one file with its packages inside, as a script, because that starts fastest. It
- * must never come to contain lmdb, which loads native code. What speaks to S3 is large and seldom
- * needed: it stays outside, and is only looked for when it is.
+ * must never come to contain lmdb, which loads native code. The packages for S3, HTML, YAML and tar
+ * are large and seldom needed: they stay outside, and are only looked for when they are.
  */
 async function buildCommandLine() {
   const { metafile } = await build({
     ...nodeTarget,
     packages: "bundle",
-    external: ["@aws-sdk/*", "@smithy/*", ...CLOUD_LIBRARIES],
+    external: ["@aws-sdk/*", "@smithy/*", "htmlparser2", "js-yaml", "tar", ...CLOUD_LIBRARIES],
     supported: { "dynamic-import": false }, // `import()` is experimental in bin/code_cache.js
     format: "cjs",
     minify: true,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { toYaml } from "../core/output.ts";
 import { metricsJson, metricsLines, proxyLines } from "./admin_report.ts";
 
-test("metricsLines() are those of Alluxio 2.9.4", () => {
+test("metricsLines() are those of Alluxio 2.9.4", async () => {
   const metrics = new Map([
     ["Cluster.Workers", { type: "GAUGE", value: 2 }],
     ["Cluster.BytesReadCache", { type: "COUNTER", value: 513 }],
@@ -21,8 +21,8 @@ test("metricsLines() are those of Alluxio 2.9.4", () => {
     "Master.TotalPaths  (Type: GAUGE, Value: 1,234,567)",
   ]);
   assert.equal(
-    toYaml(metricsJson(new Map([["Cluster.Workers", { type: "GAUGE", value: 2 }]]))),
-    '\nCluster.Workers:\n  type: "GAUGE"\n  value: 2',
+    await toYaml(metricsJson(new Map([["Cluster.Workers", { type: "GAUGE", value: 2 }]]))),
+    'Cluster.Workers:\n  type: "GAUGE"\n  value: 2',
   );
 });
 

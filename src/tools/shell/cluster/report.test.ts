@@ -130,11 +130,15 @@ test("formatUptime() counts days", () => {
   );
 });
 
-test("toYaml() writes block style", () => {
+test("toYaml() writes block style", async () => {
   assert.equal(
-    toYaml({ a: "x", b: [1, "y"], c: { d: true }, e: [], f: {} }).trimStart(),
+    await toYaml({ a: "x", b: [1, "y"], c: { d: true }, e: [], f: {} }),
     'a: "x"\nb:\n  - 1\n  - "y"\nc:\n  d: true\ne: []\nf: {}',
   );
+});
+
+test("toYaml() quotes the keys and escapes the characters that parsers would misread", async () => {
+  assert.equal(await toYaml({ no: "a\u007f\nb", list: [""] }), '"no": "a\\x7F\\nb"\nlist:\n  - ""');
 });
 
 test("inUnit() gives sizes and times in other units", () => {

@@ -21,23 +21,11 @@ export const FORMAT: FlagSpec = {
   help: "the default is text",
 };
 
-/** Block style with strings quoted as in JSON, which every YAML parser accepts. */
-export function toYaml(value: Json, indent = ""): string {
-  if (Array.isArray(value)) {
-    if (value.length === 0) return " []";
-    const items = value.map((item: Json) => `${indent}-${toYaml(item, `${indent}  `)}`);
-    return `\n${items.join("\n")}`;
-  }
-  if (typeof value === "object" && value !== null) {
-    const fields = Object.entries(value);
-    if (fields.length === 0) return " {}";
-    return `\n${fields.map(([key, item]) => `${indent}${yamlKey(key)}:${toYaml(item, `${indent}  `)}`).join("\n")}`;
-  }
-  return ` ${typeof value === "string" ? JSON.stringify(value) : String(value)}`;
-}
-
-function yamlKey(key: string): string {
-  return /^[A-Za-z_][\w.-]*$/.test(key) ? key : JSON.stringify(key);
+/** Block style, without a final line end. Strings are quoted, so no parser converts them. */
+export async function toYaml(value: Json): Promise<string> {
+  const { dump } = await import("js-yaml");
+  const style = { forceQuotes: true, quoteStyle: "double", lineWidth: -1, noRefs: true } as const;
+  return dump(value, style).trimEnd();
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT for an unknown format */
@@ -66,7 +54,7 @@ export async function print(
   const format = formatOf(given);
   const show = (text: string) => console.out(`${console.isTerminal ? visibleLines(text) : text}\n`);
   if (format === "json") return show(JSON.stringify(json(), null, 2));
-  if (format === "yaml") return show(toYaml(json()).trimStart());
+  if (format === "yaml") return show(await toYaml(json()));
   const text = lines().map((line) => (console.isTerminal ? line.replaceAll("\n", "\\n") : line));
   return show(text.join("\n"));
 }

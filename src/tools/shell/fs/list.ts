@@ -88,7 +88,7 @@ class Listing {
       return this.#lines.add(lsLine({ ...status, path }, options));
     }
     const item = statusJson(status);
-    if (this.#format === "yaml") await this.#lines.addText(toYaml([item]).trimStart());
+    if (this.#format === "yaml") await this.#lines.addText(await toYaml([item]));
     else await this.#lines.addText(this.#last === null ? "[" : `${this.#last},`);
     this.#last = JSON.stringify(item);
   }
