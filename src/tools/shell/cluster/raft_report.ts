@@ -13,6 +13,7 @@ import { formatSize } from "../../../base/common/units.ts";
 import type { JournalView, MasterAnswer } from "../../../client/admin/journal_admin.ts";
 import { isReady, neededCount } from "../../../client/admin/master_group.ts";
 import type { RaftMember, RaftReport } from "../../../network/proto/gen/rockpool_internal.ts";
+import { aligned } from "../core/table.ts";
 
 const HEADER = [
   "MEMBER",
@@ -110,18 +111,6 @@ function rowOf(
   ];
 }
 
-function table(rows: readonly Row[]): string[] {
-  const widths = HEADER.map((_, column) =>
-    Math.max(...rows.map((row) => (row[column] ?? "").length)),
-  );
-  return rows.map((row) =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
-}
-
 /** One sentence about the quorum: how many voters may still fail, or why there is no leader. */
 function verdict({ leader, members, answers }: JournalView): string {
   const voters = members.filter(({ isVoter }) => isVoter);
@@ -191,7 +180,7 @@ export function raftLines(view: JournalView, nowMs: number): string[] {
     ...restoring.map((text) => `Restoring from a backup: ${text}`),
     ...(repairs === 0 ? [] : [`Damaged parts got back from peers since the start: ${repairs}`]),
     "",
-    ...table([HEADER, ...rows]),
+    ...aligned([HEADER, ...rows], () => true),
     ...linesOfSilent(answers),
   ];
 }

@@ -16,7 +16,8 @@ import {
 import { sleep } from "../../../base/world/waiting.ts";
 import type { Command } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
-import { aligned, drawFrame, durationOption, formatBytes, formatMs } from "../core/live_view.ts";
+import { drawFrame, durationOption, formatBytes, formatMs } from "../core/live_view.ts";
+import { aligned } from "../core/table.ts";
 
 const INTERVAL_MS = 2000;
 /** Four tables have to fit on a screen. */

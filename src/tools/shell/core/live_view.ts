@@ -3,7 +3,6 @@
  * @module
  */
 import { parseDurationMs } from "../../../base/common/units.ts";
-import { visible } from "../../../base/common/visible.ts";
 import { type ParsedArguments, UsageError } from "./arguments.ts";
 import type { Console } from "./console.ts";
 
@@ -28,16 +27,6 @@ export function formatBytes(bytes: number): string {
   if (bytes < 1024) return bytes === 0 ? "-" : `${Math.round(bytes)}B`;
   const power = Math.min(5, Math.floor(Math.log2(bytes) / 10));
   return `${(bytes / 1024 ** power).toFixed(1)}${"BKMGTP"[power]}`;
-}
-
-/** Aligns the first column to the left, and the others to the right. */
-export function aligned(rows: readonly (readonly string[])[]): string[] {
-  const cells = rows.map((row) => row.map((cell) => visible(cell)));
-  const widths: number[] = [];
-  for (const row of cells)
-    for (const [at, { length }] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, length);
-  const pad = (cell: string, at: number) => cell[at === 0 ? "padEnd" : "padStart"](widths[at] ?? 0);
-  return cells.map((row) => row.map(pad).join("  ").trimEnd());
 }
 
 /** Replaces the screen of a terminal. Elsewhere, frames follow each other. */

@@ -12,6 +12,7 @@ import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import { FORMAT, print } from "../core/output.ts";
 import type { Session } from "../core/session.ts";
+import { aligned } from "../core/table.ts";
 
 type Facts = KnownQuotas["quotas"][number];
 
@@ -86,10 +87,7 @@ function textOf({ quotas, isCounted }: KnownQuotas): readonly string[] {
     visibleInRow(one.path ?? `user ${one.user}`),
   ]);
   const table = [["Bytes", "Limit", "Files", "Limit", "Of"], ...rows];
-  const widths = [0, 1, 2, 3].map((at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
-  const lines = table.map((row) =>
-    row.map((cell, at) => (at < 4 ? cell.padStart(widths[at] ?? 0) : cell)).join("  "),
-  );
+  const lines = aligned(table, (column) => column === 4);
   return isCounted
     ? lines
     : [...lines, "The masters still count what is there: these numbers will grow"];

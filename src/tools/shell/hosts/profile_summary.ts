@@ -5,7 +5,8 @@
 
 import { OTHERS } from "../../../base/telemetry/activity_report.ts";
 import type { ProfileGap, ProfileRecord } from "../../../front_ends/fuse/profile/records.ts";
-import { aligned, formatBytes, formatMs } from "../core/live_view.ts";
+import { formatBytes, formatMs } from "../core/live_view.ts";
+import { aligned } from "../core/table.ts";
 
 const NAMES_MAX = 100_000;
 const SHOWN_MAX = 10;
