@@ -4,6 +4,7 @@
  * so that the first request brings the right bytes.
  * @module
  */
+import type { Span } from "../../src/base/common/byte_ranges.ts";
 import {
   answerOf,
   type Described,
@@ -12,7 +13,6 @@ import {
   headersOf,
   planOf,
   preflightHeaders,
-  type Span,
   selectionOf,
 } from "../../src/front_ends/edge/http_rules.ts";
 import type { Selection } from "../../src/front_ends/edge/words.ts";

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { spansOf } from "../../base/common/byte_ranges.ts";
 import { ignoring } from "../../base/common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { Clock } from "../../base/world/ports.ts";
@@ -32,15 +33,12 @@ const BLOCK_READERS = { tenant: "blocks", mayWait: false };
 
 type Source = Pick<Pacing, "read"> & { readonly lengthBytes: number; readonly isLocal: boolean };
 
-/**
- * Parses a range header. Without one, the whole block; null when the block does not have the range.
- */
+/** The whole block, unless the header asks for one range; null when the block has none of them. */
 function rangeOf(header: string | undefined, lengthBytes: number) {
-  const [, first = "", last = ""] = /^bytes=(\d+)-(\d*)$/.exec(header ?? "") ?? [];
-  if (first === "") return { start: 0, end: lengthBytes, isPart: false };
-  const start = Number(first);
-  const end = last === "" ? lengthBytes : Math.min(Number(last) + 1, lengthBytes);
-  return start < end ? { start, end, isPart: true } : null;
+  const spans = spansOf(header ?? "", lengthBytes);
+  if (spans === null || spans.length > 1) return { start: 0, end: lengthBytes, isPart: false };
+  const [span] = spans;
+  return span ? { start: span.offset, end: span.offset + span.length, isPart: true } : null;
 }
 
 async function localSource(id: BlockId, local: LocalBlocks): Promise<Source | null> {

@@ -3,6 +3,7 @@
  * query of a link.
  * @module
  */
+import type { Span } from "../../base/common/byte_ranges.ts";
 import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
 import { NO_CONTENT_POLICY, plainText, type WebReply, type WebRequest } from "../web/server.ts";
 import { FILES_PATH } from "./frame.ts";
@@ -12,7 +13,6 @@ import {
   HTTP_STATUSES,
   headersOf,
   preflightHeaders,
-  type Span,
   selectionOf,
 } from "./http_rules.ts";
 import { Overloaded } from "./memory_budget.ts";

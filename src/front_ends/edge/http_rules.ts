@@ -5,6 +5,7 @@
  * applies it to a `read` with `select`, so that conditions and ranges cost no further round trip.
  * @module
  */
+import { type Span, spansOf } from "../../base/common/byte_ranges.ts";
 import type { EdgeStatus, ReadHead, Selection } from "./words.ts";
 
 export const SELECTING_HEADERS = [
@@ -30,8 +31,6 @@ export const HTTP_STATUSES: Readonly<Record<string, readonly [code: number, text
   RESOURCE_EXHAUSTED: [503, "Too many downloads at once"],
 };
 
-/** More ranges are answered with the whole file, since each costs a read. */
-const RANGES_MAX = 32;
 const STORED_HEADER = /^(content-(type|disposition|encoding|language)|cache-control|expires)$/;
 const HEADER_VALUE = /^[\t -~\x80-\xff]+$/;
 /** The content type that stores give an object whose writer named none. */
@@ -56,8 +55,6 @@ const OTHER_CONTENT =
   /^(bmp|tiff?|hei[cf]|jxl|jfif|apng|psd|raw|dng|docx?|xlsx?|pptx?|od[tsp]|rtf|epub|tsv|ya?ml|log|bin|dat|exe|apk|dmg|iso|jar|tar|t?gz|bz2|xz|zst|7z|rar|avi|mkv|wmv|mpe?g|flv|3gp|ttf|otf)$/;
 /** Extensions that are made of these are taken at their word. */
 const PLAIN_EXTENSION = /^[a-z\d][a-z\d-]*$/;
-
-export type Span = { readonly offset: number; readonly length: number };
 
 export type Plan = {
   readonly code: 200 | 206 | 304 | 412 | 416;
@@ -86,22 +83,6 @@ function timeOf(date = ""): number {
 
 const lists = (header: string, etag: string) =>
   header === "*" || header.split(",").some((one) => one.trim() === etag);
-
-/** The satisfiable ranges; null when the header is to be ignored. */
-function spansOf(header: string, size: number): Span[] | null {
-  const specs = /^bytes=(.*)$/i.exec(header)?.[1]?.match(/[^,\s][^,]*/g);
-  if (!specs || specs.length > RANGES_MAX) return null;
-  const spans: Span[] = [];
-  for (const spec of specs) {
-    const [, first = "", last = ""] = /^(\d*)-(\d*)\s*$/.exec(spec) ?? [];
-    // No Content-Range can describe the suffix of an empty file.
-    if (!first && (!last || (size === 0 && Number(last) > 0))) return null;
-    const offset = first ? Number(first) : Math.max(0, size - Number(last));
-    const end = first && last ? Math.min(Number(last) + 1, size) : size;
-    if (offset < end) spans.push({ offset, length: end - offset });
-  }
-  return spans.reduce((sum, { length }) => sum + length, 0) > size ? null : spans;
-}
 
 /** Evaluates conditions and ranges in the order of RFC 9110, 13.2.2. */
 export function planOf(select: Selection, { etag, modifiedMs, lengthBytes }: EdgeStatus): Plan {

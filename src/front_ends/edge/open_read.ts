@@ -2,9 +2,11 @@
  * Begins a `read` on the leader, for WebSockets and HTTP alike.
  * @module
  */
+
+import type { Span } from "../../base/common/byte_ranges.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { ClientRate } from "./client_rate.ts";
-import { planOf, type Span } from "./http_rules.ts";
+import { planOf } from "./http_rules.ts";
 import type { TransferRequest } from "./memory_budget.ts";
 import { downloadBytes, type Pacing, paced } from "./pacing.ts";
 import type { EdgeChunk, EdgeChunks, EdgeFile, EdgeFiles } from "./ports.ts";

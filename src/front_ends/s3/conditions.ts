@@ -2,6 +2,7 @@
  * Conditions and ranges of requests, by the rules of HTTP (RFC 9110) and S3.
  * @module
  */
+import { spansOf } from "../../base/common/byte_ranges.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 
@@ -128,25 +129,14 @@ export type ByteRange = { readonly startBytes: number; readonly lengthBytes: num
  * @throws S3Error InvalidRange when no byte is in it
  */
 export function rangeOf(header: string | undefined, lengthBytes: number): ByteRange | null {
-  // For "to the end", AWS's SDK for Java sends a number of 19 digits.
-  const match = /^bytes=(\d*)-(\d*)$/.exec(header ?? "");
-  const [, first = "", last = ""] = match ?? [];
-  if (match === null || (first === "" && last === "")) return null;
-  const refused = () =>
-    new S3Error("InvalidRange", null, {
-      RangeRequested: header ?? "",
-      ActualObjectSize: lengthBytes,
-    });
-  if (first === "") {
-    const suffixBytes = Math.min(Number(last), lengthBytes);
-    if (Number(last) === 0) throw refused();
-    return { startBytes: lengthBytes - suffixBytes, lengthBytes: suffixBytes };
-  }
-  const startBytes = Number(first);
-  if (last !== "" && Number(last) < startBytes) return null;
-  if (startBytes >= lengthBytes) throw refused();
-  const endBytes = last === "" ? lengthBytes : Math.min(Number(last) + 1, lengthBytes);
-  return { startBytes, lengthBytes: endBytes - startBytes };
+  const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header ?? "") ?? [];
+  const isReversed = last !== "" && Number(last) < Number(first);
+  const spans = first === undefined || isReversed ? null : spansOf(header ?? "", lengthBytes);
+  if (spans === null) return null;
+  const [span] = spans;
+  if (span !== undefined) return { startBytes: span.offset, lengthBytes: span.length };
+  const facts = { RangeRequested: header ?? "", ActualObjectSize: lengthBytes };
+  throw new S3Error("InvalidRange", null, facts);
 }
 
 /** The range of a copied part, which must lie within its source. */
