@@ -3,14 +3,7 @@ import { test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
 import { electionTimes, journalMembership, masterRpcAddresses, rootUnderStore } from "./cluster.ts";
 import { createConfiguration, type Layer, type Source } from "./configuration.ts";
-import {
-  ALL_KEYS,
-  editDistance,
-  isKnownName,
-  isSecretName,
-  knownNames,
-  nearestName,
-} from "./keys.ts";
+import { ALL_KEYS, isKnownName, isSecretName, knownNames, nearestName } from "./keys.ts";
 import { MasterKeys } from "./master_keys.ts";
 import { namesWithoutEffect } from "./property_support.ts";
 import { UserKeys } from "./user_keys.ts";
@@ -307,11 +300,13 @@ test("rootUnderStore() takes local directories, HDFS and S3 alone, and says so",
     );
 });
 
-test("editDistance() counts letters, up to its limit", () => {
-  assert.equal(editDistance("abc", "abc", 5), 0);
-  assert.equal(editDistance("abc", "acb", 5), 1);
-  assert.equal(editDistance("kitten", "sitting", 5), 3);
-  assert.equal(editDistance("a", "completely other", 4), 4);
+test("nearestName() finds a name with swapped, missing or wrong letters", () => {
+  for (const typed of [
+    "alluxio.master.hostnmae",
+    "alluxio.mster.hostname",
+    "alluxio.master.hostnane",
+  ])
+    assert.equal(nearestName(typed), "alluxio.master.hostname");
   assert.equal(nearestName("alluxio.zzzzzzzzzzzzzzzzzzzzzzzzzzzzzzz"), null);
 });
 

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { distance } from "fastest-levenshtein";
 import { ACCEPTED_NAMES, isAcceptedName } from "./accepted_names.ts";
 import { CommonKeys } from "./common_keys.ts";
 import { CsiKeys } from "./csi_keys.ts";
@@ -84,40 +85,13 @@ export function holdsSecret(name: string, value: string | null): boolean {
   return isSecretName(name) || (/proxy([._]host)?$/i.test(name) && value?.includes("@") === true);
 }
 
-/** Number of letters to insert, delete, change or swap; at most `limit`. */
-export function editDistance(from: string, to: string, limit: number): number {
-  if (Math.abs(from.length - to.length) >= limit) return limit;
-  let before: number[] = [];
-  let previous = Array.from({ length: to.length + 1 }, (_, at) => at);
-  for (let row = 1; row <= from.length; row += 1) {
-    const current = [row];
-    for (let column = 1; column <= to.length; column += 1) {
-      const isSame = from[row - 1] === to[column - 1];
-      let cost = Math.min(
-        (previous[column] ?? limit) + 1,
-        (current[column - 1] ?? limit) + 1,
-        (previous[column - 1] ?? limit) + (isSame ? 0 : 1),
-      );
-      const isSwap = from[row - 1] === to[column - 2] && from[row - 2] === to[column - 1];
-      if (isSwap && row > 1 && column > 1) cost = Math.min(cost, (before[column - 2] ?? limit) + 1);
-      current.push(cost);
-    }
-    before = previous;
-    previous = current;
-  }
-  return Math.min(previous[to.length] ?? limit, limit);
-}
-
 /** The most similar known name; null when none is similar enough. */
 export function nearestName(name: string): string | null {
   let nearest: string | null = null;
   let limit = Math.max(3, Math.ceil(name.length / 4));
   for (const candidate of knownNames()) {
-    const distance = editDistance(name, candidate, limit);
-    if (distance < limit) {
-      nearest = candidate;
-      limit = distance;
-    }
+    const edits = distance(name, candidate);
+    if (edits < limit) [nearest, limit] = [candidate, edits];
   }
   return nearest;
 }

@@ -9,11 +9,12 @@
  * in little-endian.
  * @module
  */
+
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import TinyQueue from "tinyqueue";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { KeyValue } from "../../../base/kv/kv.ts";
-import { Heap } from "./heap.ts";
 
 const FRONT_BYTES = 6;
 const ARENA_BYTES = 16 * 1024 * 1024;
@@ -102,8 +103,8 @@ class Run {
   }
 }
 
-function isBefore(left: Run, right: Run): boolean {
-  return compareKeys(left.bytes, left.at, right.bytes, right.at) < 0;
+function compareRuns(left: Run, right: Run): number {
+  return compareKeys(left.bytes, left.at, right.bytes, right.at);
 }
 
 export class SortedRows {
@@ -178,14 +179,14 @@ export class SortedRows {
       return;
     }
     if (this.#starts.length > 0) this.#spill();
-    const heap = new Heap(isBefore);
+    const heap = new TinyQueue([], compareRuns);
     for (const file of this.#files) {
       const run = new Run(file);
-      if (run.next()) heap.add(run);
+      if (run.next()) heap.push(run);
     }
-    for (let run = heap.first; run !== undefined; run = heap.first) {
+    for (let run = heap.pop(); run !== undefined; run = heap.pop()) {
       yield rowAt(run.bytes, run.at);
-      heap.sink(run.next());
+      if (run.next()) heap.push(run);
     }
   }
 

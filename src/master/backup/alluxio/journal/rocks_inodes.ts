@@ -2,9 +2,10 @@
  * Merges the tables of a RocksDB: each file and directory in its newest form.
  * @module
  */
+
 import { posix } from "node:path";
+import TinyQueue from "tinyqueue";
 import { DecodeError } from "../../../../base/common/bytes.ts";
-import { Heap } from "../heap.ts";
 import { damagedJournal, type JournalFile, type JournalFiles } from "./journal_files.ts";
 import { RocksTable } from "./rocks_table.ts";
 
@@ -12,21 +13,21 @@ const FAMILY = "inodes";
 const IS_TABLE = /\.sst$/;
 const BATCH = 1024;
 
-function isBefore({ row: one }: RocksTable, { row: other }: RocksTable): boolean {
-  if (one === null || other === null) return one !== null;
-  const order = Buffer.compare(one.key, other.key);
-  return order < 0 || (order === 0 && one.change > other.change);
+/** By key, and the newest change of a key first. */
+function compareTables({ row: one }: RocksTable, { row: other }: RocksTable): number {
+  if (one === null || other === null) return one === null ? 1 : -1;
+  return Buffer.compare(one.key, other.key) || (one.change > other.change ? -1 : 1);
 }
 
 async function merge(
   tables: readonly RocksTable[],
   add: (values: readonly Buffer[]) => Promise<void>,
 ): Promise<void> {
-  const heap = new Heap(isBefore);
-  for (const table of tables) if (await table.load()) heap.add(table);
+  const heap = new TinyQueue([], compareTables);
+  for (const table of tables) if (await table.load()) heap.push(table);
   let last: Buffer | null = null;
   let values: Buffer[] = [];
-  for (let table = heap.first; table !== undefined; table = heap.first) {
+  for (let table = heap.pop(); table !== undefined; table = heap.pop()) {
     const { row } = table;
     if (row !== null && (last === null || !last.equals(row.key))) {
       last = row.key;
@@ -36,7 +37,7 @@ async function merge(
       await add(values);
       values = [];
     }
-    heap.sink(table.next() || (await table.load()));
+    if (table.next() || (await table.load())) heap.push(table);
   }
   await add(values);
 }
