@@ -2,27 +2,20 @@
  * Formats numbers for people. Pure.
  * @module
  */
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"] as const;
+import prettyBytes from "pretty-bytes";
 
 export function size(bytes: number): string {
   if (bytes < 0) return "unknown";
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1024 && unit < UNITS.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  const digits = unit === 0 || value >= 100 ? 0 : value >= 10 ? 1 : 2;
-  return `${value.toFixed(digits)} ${UNITS[unit] ?? "B"}`;
+  const digits = bytes < 1024 ? 0 : 2;
+  const fraction = { minimumFractionDigits: digits, maximumFractionDigits: digits };
+  return prettyBytes(bytes, { binary: true, locale: "en", ...fraction });
 }
 
-export const rate = (bytesPerSecond: number) => `${size(Math.max(0, bytesPerSecond))}/s`;
+export const rate = (bytesPerSecond: number) =>
+  `${prettyBytes(Math.max(0, Math.round(bytesPerSecond)), { binary: true })}/s`;
 
-export function count(value: number): string {
-  return Math.round(value)
-    .toString()
-    .replace(/\B(?=(\d{3})+$)/g, "\u202f");
-}
+/** French separates thousands by a narrow space, which no reader takes for a decimal mark. */
+export const count = (value: number) => Math.round(value).toLocaleString("fr");
 
 export function plural(value: number, one: string, many: string): string {
   return `${count(value)} ${value === 1 ? one : many}`;
@@ -50,14 +43,8 @@ export function duration(ms: number): string {
     .join(" ");
 }
 
-const two = (value: number) => String(value).padStart(2, "0");
-
-/** Formats a time in the browser's time zone. */
-export function time(ms: number): string {
-  const date = new Date(ms);
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
-  return `${day} ${[date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(":")}`;
-}
+/** Formats a time in the browser's time zone. Swedish has the order of ISO 8601. */
+export const time = (ms: number) => new Date(ms).toLocaleString("sv");
 
 export function percent(part: number, whole: number): number {
   return whole > 0 ? Math.min(100, Math.max(0, (100 * part) / whole)) : 0;
