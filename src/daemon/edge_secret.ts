@@ -3,7 +3,7 @@
  * @module
  */
 
-import { decodeText } from "../base/common/decode_text.ts";
+import { decodeValues } from "../base/common/decode_text.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import { EdgeKeys } from "../base/conf/edge_keys.ts";
 import { WatchedFile } from "../base/world/watched_file.ts";
@@ -15,9 +15,9 @@ export function edgeSecret(configuration: Configuration): (() => Uint8Array) | n
   return path === null ? null : watchedSecret(path);
 }
 
-/** Reads a token that people type: text in any encoding that an editor may have chosen. */
+/** Reads a token that people type, so it must be text. */
 export function watchedToken(path: string): () => Uint8Array {
-  return watchedSecret(path, (bytes) => Buffer.from(decodeText(bytes, path)));
+  return watchedSecret(path, (bytes) => Buffer.from(decodeValues(bytes, path)));
 }
 
 /** Reads the secret in a file, without surrounding white space. */

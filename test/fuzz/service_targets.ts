@@ -94,7 +94,7 @@ const sites: FuzzTarget = {
       "<property><name>dfs.namenode.http-address.ha.a</name><value>h:1</value></property><!-- x -->",
     ].map((one) => utf8.encode(one)),
   run(bytes) {
-    const properties = readHadoopSites([text(bytes)]);
+    const properties = readHadoopSites([{ path: "site.xml", text: text(bytes) }]);
     return `${Math.min(3, properties.size)} ${nameNodesOf("hdfs://ha/x", properties).length}`;
   },
 };

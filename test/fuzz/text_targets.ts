@@ -43,7 +43,7 @@ const properties: FuzzTarget = {
       `alluxio.x=${HOME}/y # only on masters\r\nempty=\n=v\n`,
     ),
   run(bytes) {
-    const { properties: found, warnings } = parseProperties(text(bytes));
+    const { properties: found, warnings } = parseProperties(text(bytes), "site");
     for (const { key, value } of found) {
       // NUL and single surrogates are not allowed in a site file, and an empty key cannot be
       // written.
@@ -54,7 +54,7 @@ const properties: FuzzTarget = {
         )
       )
         continue;
-      const [again] = parseProperties(formatProperty(key, value)).properties;
+      const [again] = parseProperties(formatProperty(key, value), "site").properties;
       mustEqual([again?.key, again?.value], [key, value], "a property");
     }
     return `${Math.min(found.length, 9)} properties ${Math.min(warnings.length, 3)} warnings`;

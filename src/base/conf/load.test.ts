@@ -82,7 +82,7 @@ test("loadConfiguration() names the files that are not read in a folder that all
 });
 
 test("loadConfiguration() reads a site file as Windows saves it", () => {
-  const bytes = Buffer.from("\ufeffalluxio.debug=true\r\nalluxio.master.rpc.port=7\r\n", "utf16le");
+  const bytes = Buffer.from("\ufeffalluxio.debug=true\r\nalluxio.master.rpc.port=7\r\n");
   writeFileSync(join(home, "conf", "alluxio-site.properties"), bytes);
   const { configuration } = load();
   assert.equal(configuration.get(CommonKeys.debug), true);
@@ -95,7 +95,7 @@ test("loadConfiguration() names file and line of a bad value", () => {
 });
 
 /** Each line of the file, and what a variable then is. */
-const BASH: readonly (readonly [string | Buffer, string, string | undefined])[] = [
+const BASH: readonly (readonly [string, string, string | undefined])[] = [
   ["export ALLUXIO_A=$(echo a)", "ALLUXIO_A", "a"],
   ['ALLUXIO_A="-Da=1\n -Db=2"', "ALLUXIO_A", "-Da=1\n -Db=2"],
   ["export ALLUXIO_B=b ALLUXIO_A=a", "ALLUXIO_A", "a"],
@@ -104,7 +104,6 @@ const BASH: readonly (readonly [string | Buffer, string, string | undefined])[] 
   ['ALLUXIO_GIVEN+=" and more"', "ALLUXIO_GIVEN", "given and more"],
   ["ALLUXIO_A='$HOME' # plain\r\nexport ALLUXIO_B=\"b c\"\r\n", "ALLUXIO_A", "$HOME"],
   [`\ufeffALLUXIO_A=\${ALLUXIO_GIVEN:-x}\r\n`, "ALLUXIO_A", "given"],
-  [Buffer.from("\ufeffALLUXIO_A=$ALLUXIO_GIVEN\r\n", "utf16le"), "ALLUXIO_A", "given"],
   ["ALLUXIO_A=$ALLUXIO_CONF_DIR; echo out; echo err >&2; cat; false", "ALLUXIO_A", "conf"],
   ["ALLUXIO_CONF_DIR=$ALLUXIO_CONF_DIR; echo", "ALLUXIO_CONF_DIR", undefined],
 ];
@@ -230,16 +229,32 @@ test("shellWords() takes quotes off", () => {
   assert.deepEqual(shellWords(`-Da="x y" '-Db=z' c\\ d`), ["-Da=x y", "-Db=z", "c d"]);
 });
 
-test("loadConfiguration() reads lines of UTF-8 as such beside lines of Latin-1", () => {
+test("loadConfiguration() reads values in UTF-8 beside comments in Latin-1", () => {
   const save = (name: string, utf8: string, latin1: string) => {
     const bytes = Buffer.concat([Buffer.from(utf8), Buffer.from(latin1, "latin1")]);
     writeFileSync(join(home, "conf", name), bytes);
   };
   const journal = "\ufeffalluxio.master.journal.folder=/größe\r\n";
-  save("alluxio-site.properties", journal, "# geändert\nalluxio.master.metastore.dir=/maß");
-  save("alluxio-env.sh", "ALLUXIO_NOTE=$(echo größe)\n", "# geändert\n");
+  save("alluxio-site.properties", journal, "# geändert\nalluxio.master.metastore.dir=/m # Maß");
+  save("alluxio-env.sh", "ALLUXIO_NOTE=$(echo größe)\n", "# geändert\ntrue # Maß\n");
   const { configuration, variables } = load({ variables: { PATH: process.env["PATH"] } });
   assert.equal(configuration.get(MasterKeys.journalFolder), "/größe");
-  assert.equal(configuration.get(MasterKeys.metastoreDir), "/maß");
+  assert.equal(configuration.get(MasterKeys.metastoreDir), "/m");
   assert.equal(variables["ALLUXIO_NOTE"], "größe");
+});
+
+test("loadConfiguration() names the file and line of a value that is not UTF-8", () => {
+  for (const name of ["alluxio-site.properties", "alluxio-env.sh"]) {
+    const path = join(home, "conf", name);
+    for (const [bytes, line] of [
+      [Buffer.from("# für\r\nA=1\r\nB=/maß\r\n", "latin1"), 3],
+      [Buffer.from('A="1 #ß"', "latin1"), 1],
+      [Buffer.from("\ufeff# note\r\nA=1\r\n", "utf16le"), 1],
+      [Buffer.concat([Buffer.from("A=1\n"), Buffer.from("B=2\r\n", "utf16le")]), 2],
+    ] as const) {
+      writeFileSync(path, bytes);
+      assert.throws(() => load(), { message: `${path}:${line}: this line is not UTF-8` });
+    }
+    writeFileSync(path, "");
+  }
 });

@@ -10,6 +10,7 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
+import { decodeText } from "../common/decode_text.ts";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
@@ -17,7 +18,6 @@ import {
   createConfiguration,
   type Layer,
 } from "./configuration.ts";
-import { decodeLines } from "./decode_lines.ts";
 import {
   environmentAssignments,
   javaOptions,
@@ -92,7 +92,7 @@ function siteAssignments({ properties }: PropertiesFile, path: string | undefine
 function inheritedLayers(membership: LocalMembership | null): Layer[] {
   const site = membership?.isNode ? firstSiteFile([join(membership.dir, "conf")]) : null;
   if (site === null) return [];
-  const all = siteAssignments(parseProperties(site.text), site.path);
+  const all = siteAssignments(parseProperties(site.text, site.path), site.path);
   return [{ source: "SITE_PROPERTY", assignments: all.filter(isSecuritySetting) }];
 }
 
@@ -154,7 +154,7 @@ function firstSiteFile(folders: readonly string[]): { path: string; text: string
   for (const folder of folders) {
     const path = join(folder, SITE_FILE);
     const bytes = readIfThere(path);
-    if (bytes !== null) return { path, text: decodeLines(bytes, path) };
+    if (bytes !== null) return { path, text: decodeText(bytes) };
   }
   return null;
 }
@@ -218,7 +218,7 @@ function withEnvFile(given: Variables, home: string, confDir: string) {
   const path = join(confDir, ENV_FILE);
   const bytes = readIfThere(path);
   if (bytes === null) return { variables: given, complaints: [], text: "" };
-  const text = decodeLines(bytes, path);
+  const text = decodeText(bytes);
   const { variables, complaints } = evaluateEnvFile({
     path,
     bytes,
@@ -265,7 +265,7 @@ export function loadConfiguration(options: LoadOptions): Loaded {
       more: [...named, ...(options.moreConfDirs ?? [])],
     }),
   );
-  const parsed = parseProperties(site?.text ?? "");
+  const parsed = parseProperties(site?.text ?? "", site?.path ?? SITE_FILE);
   const membership = site === null ? null : membershipOf(site.path);
   const layers: Layer[] = [
     { source: "SYSTEM_PROPERTY", assignments: definitions },

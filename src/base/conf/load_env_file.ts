@@ -7,6 +7,7 @@
  * @module
  */
 import { spawnSync } from "node:child_process";
+import { requireDecoded } from "../common/decode_text.ts";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import type { Variables } from "./environment.ts";
 
@@ -31,6 +32,8 @@ const TIMEOUT_MS = 10_000;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const PLAIN =
   /^[ \t]*(?:(export[ \t]+)?([A-Za-z_]\w*)=([\w./:,@%+=-]*|"[^"$`\\]*"|'[^']*')[ \t]*(?:[ \t]#.*)?|#.*)?$/;
+/** A `#` before a quotation mark may be within a quoted value. */
+const COMMENT = /^\s*#.*|\s#[^"']*$/s;
 
 /** Null when any line is more than a plain assignment. */
 function readPlain(text: string, variables: Variables): Variables | null {
@@ -93,12 +96,14 @@ function variablesIn(output: string): Record<string, string> {
 }
 
 /**
- * @throws RockpoolError INVALID_ARGUMENT when bash is missing, cannot parse the file, or was ended
- * by it
+ * @throws RockpoolError INVALID_ARGUMENT when the file is not UTF-8, or bash is missing, cannot
+ * parse the file, or was ended by it
  */
 export function evaluateEnvFile(options: EnvFileOptions): EnvFile {
   const { path, variables, known } = options;
   const text = options.text.replace(/\r\n?/g, "\n");
+  for (const [at, line] of text.split("\n").entries())
+    requireDecoded(line.replace(COMMENT, ""), path, at + 1);
   const plain = readPlain(text, variables);
   if (plain !== null) return { variables: plain, complaints: [] };
   // Windows line ends would become parts of values.

@@ -7,7 +7,7 @@
  * after a value is part of the value. That is never intended, so here it is removed and reported.
  * @module
  */
-import { isKnownName } from "./keys.ts";
+import { requireDecoded } from "../common/decode_text.ts";
 
 export type Property = {
   readonly key: string;
@@ -31,7 +31,7 @@ function endsOpen(text: string): boolean {
 
 /** Joins continued lines, and drops comments and empty lines. */
 function* logicalLines(text: string): Iterable<LogicalLine> {
-  const natural = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
+  const natural = text.split(/\r\n|\r|\n/);
   for (let at = 0; at < natural.length; at += 1) {
     const line = at + 1;
     let joined = (natural[at] ?? "").trimStart();
@@ -64,36 +64,13 @@ function keyEnd(text: string): number {
   return text.length;
 }
 
-/** Longer than any key. */
-const KEY_LENGTH_MAX = 160;
+const MALFORMED_ESCAPE = /(^|[^\\])(\\\\)*\\u(?![0-9a-fA-F]{4})/;
 
 /**
- * A setting that a missing line end, or a backslash before it, has joined to a value. Only known
- * keys are named, since the value may be a secret.
+ * @param path shown in messages
+ * @throws RockpoolError INVALID_ARGUMENT when a key or value is not UTF-8
  */
-function swallowedKey(value: string): string | undefined {
-  for (const piece of value.split("=").slice(0, -1)) {
-    const word = /\S*$/.exec(piece.trimEnd().slice(-KEY_LENGTH_MAX))?.[0] ?? "";
-    if (word.startsWith("-D")) continue;
-    for (let at = 0; at < word.length; at++) if (isKnownName(word.slice(at))) return word.slice(at);
-  }
-  return undefined;
-}
-
-/** Warnings about lines that are read as in Java but were probably meant differently. */
-function doubtsOf(logical: string, key: string, value: string, end: number): string[] {
-  const doubts: string[] = [];
-  if (end === logical.length) doubts.push(`"${key}" sets nothing: write key=value`);
-  if (/^(["']).*\1$/s.test(value)) doubts.push(`the quotes are part of the value of ${key}`);
-  if (/(^|[^\\])(\\\\)*\\u(?![0-9a-f]{4})/i.test(logical))
-    doubts.push(`\\u needs four hexadecimal digits; write \\\\ for a backslash in ${key}`);
-  const swallowed = swallowedKey(value);
-  if (swallowed !== undefined)
-    doubts.push(`${swallowed} has no effect: it is part of the value of ${key}`);
-  return doubts;
-}
-
-export function parseProperties(text: string): PropertiesFile {
+export function parseProperties(text: string, path: string): PropertiesFile {
   const properties: Property[] = [];
   const warnings: { line: number; text: string }[] = [];
   for (const { text: logical, line } of logicalLines(text)) {
@@ -107,9 +84,16 @@ export function parseProperties(text: string): PropertiesFile {
         text: `"${comment[0].trim()}" is taken as a comment, not as part of the value of ${key}; put comments on lines of their own`,
       });
     const kept = comment === null ? rawValue : rawValue.slice(0, comment.index);
+    requireDecoded(logical.slice(0, end) + kept, path, line);
     // In Java trailing blanks are part of a value. No key here needs them, so they are removed.
     const value = unescaped(kept).trim();
-    for (const text of doubtsOf(logical, key, value, end)) warnings.push({ line, text });
+    if (/^(["']).*\1$/s.test(value))
+      warnings.push({ line, text: `the quotes are part of the value of ${key}` });
+    if (MALFORMED_ESCAPE.test(logical))
+      warnings.push({
+        line,
+        text: `\\u needs four hexadecimal digits; write \\\\ for a backslash in ${key}`,
+      });
     properties.push({ key, value, line });
   }
   return { properties, warnings };

@@ -87,7 +87,11 @@ test("S0-15 the templates are there, and every line of them is one that is under
   site(...lines.map((line) => line.slice(2)));
   const { configuration, warnings } = load();
   assert.deepEqual([...warnings, ...configuration.warnings], []);
-  assert.equal(parseProperties(template).properties.length, 0, "it changes nothing as it is");
+  assert.equal(
+    parseProperties(template, "template").properties.length,
+    0,
+    "it changes nothing as it is",
+  );
 });
 
 test("S0-18 S0-20 S0-22 the journal's addresses are enough: masters, workers and clients find each other", () => {

@@ -15,7 +15,9 @@
  * for the same reason.
  * @module
  */
+
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { requireDecoded } from "../../base/common/decode_text.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { parsePath } from "../../base/common/path.ts";
 import { loginTokenHash } from "../../base/world/login_token.ts";
@@ -65,9 +67,10 @@ export function requireUserName(user: string): void {
 /** Parses a token file. @throws RockpoolError INVALID_ARGUMENT, which names the line */
 export function parseTokens(text: string, where: string): TokenTable {
   const table = new Map<string, Bearer>();
-  for (const [at, line] of text.split("\n").entries()) {
+  for (const [at, line] of text.split(/\r\n|\r|\n/).entries()) {
     const words = line.trim().split(/\s+/);
     if (words[0] === "" || words[0]?.startsWith("#")) continue;
+    requireDecoded(line, where, at + 1);
     const [user = "", right, token = ""] = words;
     const isLine = words.length === 3 && (right === "read" || right === "write");
     if (!isLine || !USER.test(user) || token.length < TOKEN_LENGTH_MIN)
@@ -83,7 +86,7 @@ export function parseTokens(text: string, where: string): TokenTable {
 
 /** The same text without the tokens of a user. */
 export function tokensWithout(text: string, user: string): string {
-  const lines = text.split("\n");
+  const lines = text.split(/\r\n|\r|\n/);
   return lines.filter((line) => line.trim().split(/\s+/, 1)[0] !== user).join("\n");
 }
 

@@ -40,7 +40,7 @@ import {
   childrenOf,
   elementOf,
   Markup,
-  parseXml,
+  parseRequestXml,
   textOf,
   XML_HEAD,
   type XmlValue,
@@ -135,7 +135,7 @@ export const createBucket: Handler = async (call) => {
   if (ownership === ENFORCED && (headers.get("x-amz-acl") ?? "private") !== "private")
     throw new S3Error("InvalidBucketAclWithObjectOwnership");
   const text = await body.text(DOCUMENT_BYTES_MAX);
-  const document = text.trim() === "" ? null : parseXml(text);
+  const document = text.trim() === "" ? null : parseRequestXml(text);
   const location = document === null ? null : textOf(document, "LocationConstraint");
   if (location !== null && (location !== region || location === USUAL_REGION))
     throw new S3Error("InvalidLocationConstraint", null, { LocationConstraint: location });

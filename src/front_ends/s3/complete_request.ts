@@ -2,6 +2,8 @@
  * Reads and checks the request that ends an upload in parts.
  * @module
  */
+
+import type { XmlElement } from "../../base/world/xml.ts";
 import { checksumClaim } from "./body.ts";
 import {
   ALGORITHMS,
@@ -15,7 +17,7 @@ import { writeCondition } from "./conditions.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 import type { Completion, Part, Upload, UploadChecksum } from "./uploads.ts";
-import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
+import { childrenOf, parseXmlAs, textOf } from "./xml.ts";
 
 type Headers = S3Request["headers"];
 

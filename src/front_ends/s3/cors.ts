@@ -5,6 +5,8 @@
  * document `CORSConfiguration`, whose namespace names its version.
  * @module
  */
+
+import type { XmlElement } from "../../base/world/xml.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import type { Xattr } from "./attributes.ts";
@@ -13,7 +15,7 @@ import { checkOwner, type Handler, NO_CONTENT, type S3Reply, xmlReply } from "./
 import { S3Error, s3ErrorOf } from "./errors.ts";
 import { bucketPath } from "./names.ts";
 import { isHeaderName, METHODS, type S3Request } from "./request.ts";
-import { childrenOf, parseXmlAs, textOf, type XmlElement, xmlRoot } from "./xml.ts";
+import { childrenOf, parseXmlAs, textOf, xmlRoot } from "./xml.ts";
 
 export const CORS_ATTRIBUTE = "rockpool.s3.cors";
 const ROOT = "CORSConfiguration";

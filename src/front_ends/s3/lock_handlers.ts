@@ -2,6 +2,8 @@
  * Requests about object locks: those of a bucket, and the retention and legal hold of an object.
  * @module
  */
+
+import type { XmlElement } from "../../base/world/xml.ts";
 import {
   checkOwner,
   describe,
@@ -21,7 +23,7 @@ import {
   requireFuture,
 } from "./locks.ts";
 import type { StoredObject } from "./objects.ts";
-import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
+import { childrenOf, parseXmlAs, textOf } from "./xml.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 /** A hundred years. */

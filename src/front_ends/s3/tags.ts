@@ -2,8 +2,10 @@
  * Tags of objects and buckets: pairs of texts, from a header or a document.
  * @module
  */
+
+import type { XmlElement } from "../../base/world/xml.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
-import { childrenOf, parseXmlAs, textOf, type XmlElement, type XmlValue } from "./xml.ts";
+import { childrenOf, parseXmlAs, textOf, type XmlValue } from "./xml.ts";
 
 export type Tags = Readonly<Record<string, string>>;
 

@@ -6,6 +6,7 @@
 import { setMaxListeners } from "node:events";
 import { Semaphore } from "../../base/world/concurrency.ts";
 import { retry } from "../../base/world/waiting.ts";
+import type { XmlElement } from "../../base/world/xml.ts";
 import type { ReadRange } from "../../client/read/opened_file.ts";
 import { describedBy, NO_ATTRIBUTES, type ObjectAttributes } from "./attributes.ts";
 import {
@@ -45,7 +46,7 @@ import type { S3Request } from "./request.ts";
 import { withKeepAlive } from "./slow_reply.ts";
 import { exactAttributes } from "./stored_headers.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
-import { childrenOf, parseXmlAs, textOf, type XmlElement } from "./xml.ts";
+import { childrenOf, parseXmlAs, textOf } from "./xml.ts";
 
 const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 const DELETIONS_MAX = 1000;

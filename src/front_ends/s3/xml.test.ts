@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { childrenOf, parseXml, parseXmlAs, textOf, xmlDocument } from "./xml.ts";
+import fc from "fast-check";
+import { childrenOf, parseRequestXml, parseXmlAs, textOf, xmlDocument } from "./xml.ts";
 
 test("xmlDocument() repeats arrays, leaves out null, and escapes text", () => {
   assert.equal(
@@ -10,7 +11,7 @@ test("xmlDocument() repeats arrays, leaves out null, and escapes text", () => {
   );
 });
 
-test("parseXml() reads what clients send", () => {
+test("parseRequestXml() reads what clients send", () => {
   const root = parseXmlAs(
     "Delete",
     `<?xml version="1.0"?>\n<!-- two --><Delete xmlns="urn:x">
@@ -26,7 +27,7 @@ test("parseXml() reads what clients send", () => {
   assert.equal(textOf(root, "Absent"), null);
 });
 
-test("parseXml() refuses what is no document, and every definition of entities", () => {
+test("parseRequestXml() refuses what is no document, and every definition of entities", () => {
   for (const text of [
     "",
     "text",
@@ -36,8 +37,30 @@ test("parseXml() refuses what is no document, and every definition of entities",
     "<a/><b/>",
     "<a>&bomb;</a>",
     "<a>&#xffffffff;</a>",
+    "<a>&nbsp;</a>",
+    "<a>&constructor;</a>",
+    "<!DOCTYPE a><a/>",
+    '<a><!DOCTYPE a [<!ENTITY b "c">]></a>',
     '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>',
     `${"<a>".repeat(100)}${"</a>".repeat(100)}`,
   ])
-    assert.throws(() => parseXml(text), { code: "MalformedXML" }, text);
+    assert.throws(() => parseRequestXml(text), { code: "MalformedXML" }, text);
+});
+
+test("parseXmlAs() reads back every key as xmlDocument() wrote it", () => {
+  const keys = fc.string({ unit: "binary" }).filter((key) => !key.includes("\0"));
+  const tricky = [" a ", "007", "1e3", "true", "&lt;", "\u0001\u001f\u007f\u0085", "\r\n\t\u2028"];
+  fc.assert(
+    fc.property(keys, (Key) => {
+      assert.equal(textOf(parseXmlAs("R", xmlDocument("R", { Key })), "Key"), Key);
+    }),
+    { examples: [...tricky, "x".repeat(200_000)].map((key): [string] => [key]) },
+  );
+});
+
+test("parseRequestXml() takes a byte-order mark, any name, and each spelling of a reference", () => {
+  const root = parseRequestXml(
+    '\ufeff<s3:R __proto__="a"><__proto__>&#1;&#x01;&#x001F;\u0002\r\n</__proto__></s3:R>',
+  );
+  assert.equal(textOf(root, "__proto__"), "\u0001\u0001\u001f\u0002\r\n");
 });

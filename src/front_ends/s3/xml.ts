@@ -1,17 +1,12 @@
 /**
- * The little XML that S3 speaks: elements with text, in documents that are written and read as a
- * whole.
- *
- * The reader accepts no document types and no entities but the predefined ones, so that a document
- * cannot grow by being read.
+ * The XML of S3: elements with text, in documents that are written and read as a whole.
  * @module
  */
+import { parseXml, type XmlElement, XmlSyntaxError } from "../../base/world/xml.ts";
 import { S3Error } from "./errors.ts";
 
 export const XML_HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
-/** More than any document of S3 has. */
-const DEPTH_MAX = 16;
 
 /** The content of an element, already written. */
 export class Markup {
@@ -94,64 +89,22 @@ export function xmlError(content: { readonly [name: string]: XmlValue }): string
   return elementOf("Error", content);
 }
 
-export type XmlElement = {
-  readonly name: string;
-  readonly children: readonly XmlElement[];
-  readonly text: string;
-};
-
 const malformed = () => new S3Error("MalformedXML");
 
-function unescaped(text: string): string {
-  return text.replace(/&([^;&]*);?/g, (whole, name: string) => {
-    const known = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" }[name];
-    if (known !== undefined && whole.endsWith(";")) return known;
-    const code = /^#(?:x([0-9a-f]{1,6})|(\d{1,7}))$/i.exec(name);
-    const point = Number.parseInt(code?.[1] ?? code?.[2] ?? "", code?.[1] === undefined ? 10 : 16);
-    if (!whole.endsWith(";") || !(point <= 0x10ffff)) throw malformed();
-    return String.fromCodePoint(point);
-  });
-}
-
-type Open = { readonly name: string; readonly children: XmlElement[]; text: string };
-
-const TOKEN =
-  /<\?[^?]*\?>|<!--[\s\S]*?-->|<!\[CDATA\[([\s\S]*?)\]\]>|<\/([^\s<>/]+)\s*>|<([^\s<>/!?]+)((?:\s+[^\s<>=/]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
-
-/** Reads a document. @throws S3Error MalformedXML */
-export function parseXml(text: string): XmlElement {
-  const document: Open = { name: "", children: [], text: "" };
-  const stack: Open[] = [document];
-  TOKEN.lastIndex = text.startsWith("\ufeff") ? 1 : 0;
-  while (TOKEN.lastIndex < text.length) {
-    const match = TOKEN.exec(text);
-    if (match === null) throw malformed();
-    const [, data, closed, opened, , isEmpty, plain] = match;
-    const top = stack[stack.length - 1] as Open; // the document itself is never closed
-    if (data !== undefined) top.text += data;
-    else if (plain !== undefined) top.text += unescaped(plain);
-    else if (closed !== undefined) {
-      if (stack.length < 2 || closed !== top.name) throw malformed();
-      stack.pop();
-    } else if (opened !== undefined) {
-      const element: Open = { name: opened, children: [], text: "" };
-      top.children.push(element);
-      if (isEmpty === "/") continue;
-      if (stack.length > DEPTH_MAX) throw malformed();
-      stack.push(element);
-    }
+/** @throws S3Error MalformedXML */
+export function parseRequestXml(text: string): XmlElement {
+  try {
+    return parseXml(text);
+  } catch (error) {
+    throw error instanceof XmlSyntaxError ? malformed() : error;
   }
-  const [root, ...others] = document.children;
-  if (root === undefined || others.length > 0 || stack.length > 1 || document.text.trim() !== "")
-    throw malformed();
-  return root;
 }
 
 const localName = ({ name }: XmlElement) => name.slice(name.indexOf(":") + 1);
 
 /** Reads a document whose root must have this name. @throws S3Error MalformedXML */
 export function parseXmlAs(root: string, text: string): XmlElement {
-  const element = parseXml(text);
+  const element = parseRequestXml(text);
   if (localName(element) !== root) throw malformed();
   return element;
 }

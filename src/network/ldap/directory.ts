@@ -11,6 +11,7 @@ import { createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Client, Entry } from "ldapts";
 import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { decodeValues } from "../../base/common/decode_text.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { Semaphore } from "../../base/world/concurrency.ts";
 import type { Clock } from "../../base/world/ports.ts";
@@ -133,8 +134,10 @@ export class LdapDirectory {
   async #find(client: Client, user: string): Promise<Entry | null> {
     const { AndFilter, EqualityFilter, FilterParser } = await import("ldapts");
     const { account, users } = this.#options;
-    if (account !== null)
-      await client.bind(account.dn, readFileSync(account.passwordPath, "utf8").trimEnd());
+    if (account !== null) {
+      const { dn, passwordPath } = account;
+      await client.bind(dn, decodeValues(readFileSync(passwordPath), passwordPath).trimEnd());
+    }
     const isUser = new EqualityFilter({ attribute: users.attribute, value: user });
     const others = users.filter === null ? [] : [FilterParser.parseString(users.filter)];
     const { searchEntries } = await client.search(users.base, {

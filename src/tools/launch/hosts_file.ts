@@ -12,6 +12,7 @@
  * with different ports of sshd means different hosts, for example behind two tunnels.
  * @module
  */
+import { requireDecoded } from "../../base/common/decode_text.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 
 export type HostEntry = {
@@ -74,6 +75,7 @@ export function parseHosts(text: string, path: string): readonly HostEntry[] {
   for (const [at, line] of text.split(/\r\n|\r|\n/).entries()) {
     const word = line.replace(/#.*$/, "").trim();
     if (word === "") continue;
+    requireDecoded(word, path, at + 1);
     const entry = parseHost(word, `${path}:${at + 1}`);
     const name = hostKey(entry);
     if (!found.has(name)) found.set(name, entry);

@@ -4,10 +4,10 @@
  */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "../../base/common/decode_text.ts";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { CommonKeys } from "../../base/conf/common_keys.ts";
 import type { Assignment, Configuration } from "../../base/conf/configuration.ts";
-import { decodeLines } from "../../base/conf/decode_lines.ts";
 import { EdgeKeys } from "../../base/conf/edge_keys.ts";
 import { parseDefinition } from "../../base/conf/environment.ts";
 import { loadConfiguration, SITE_FILE } from "../../base/conf/load.ts";
@@ -29,11 +29,11 @@ function editSiteFile(
   added: readonly Assignment[] = [],
 ): void {
   const path = realpathSync(join(confDir, SITE_FILE));
+  const text = decodeText(readFileSync(path));
+  parseProperties(text, path); // refuses values that are not UTF-8, with their line in the file
   // Each piece is a line with its continuation lines.
-  const lines = decodeLines(readFileSync(path), path)
-    .trimEnd()
-    .split(/(?<!\\\r?)\n/);
-  const kept = lines.filter((line) => !parseProperties(line).properties.some(isRemoved));
+  const lines = text.trimEnd().split(/(?<!\\\r?)\n/);
+  const kept = lines.filter((line) => !parseProperties(line, path).properties.some(isRemoved));
   if (kept.length === lines.length && added.length === 0) return;
   const appended = added.map(({ name, value }) => formatProperty(name, value));
   replaceFile(path, `${[...kept, ...appended].join("\n")}\n`, statSync(path).mode & 0o777);

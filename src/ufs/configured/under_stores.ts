@@ -405,13 +405,8 @@ function readSites(files: readonly string[]): HadoopProperties {
   const variables = Object.entries(process.env).map(
     ([name, value]) => [name, value ?? ""] as const,
   );
-  try {
-    return readHadoopSites(
-      read.map((file) => decodeText(readFileSync(file), file)),
-      new Map([...variables, ["user.name", userInfo().username]]),
-    );
-  } catch (error) {
-    if (!(error instanceof RockpoolError)) throw error;
-    throw new RockpoolError(error.status, `${read.join(" or ")}: ${error.message}`, error.remedy);
-  }
+  return readHadoopSites(
+    read.map((path) => ({ path, text: decodeText(readFileSync(path)) })),
+    new Map([...variables, ["user.name", userInfo().username]]),
+  );
 }

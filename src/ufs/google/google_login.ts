@@ -2,9 +2,11 @@
  * Gets access tokens for Google Cloud Storage from google-auth-library, which is loaded on demand.
  * @module
  */
+
 import { createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { AuthClient, GoogleAuth, JWTInput } from "google-auth-library";
+import { decodeValues } from "../../base/common/decode_text.ts";
 import { messageOf } from "../../base/common/errors.ts";
 import { type AccessToken, LOGIN_TIMEOUT_MS } from "../access_tokens.ts";
 import { StoreError } from "../store_error.ts";
@@ -44,7 +46,7 @@ export async function googleLogin(path: string | null): Promise<AccessToken> {
 }
 
 async function clientOfFile(auth: GoogleAuth, path: string): Promise<AuthClient> {
-  const file: CredentialFile = JSON.parse(await readFile(path, "utf8"));
+  const file: CredentialFile = JSON.parse(decodeValues(await readFile(path), path));
   if (file.private_key !== undefined) createPrivateKey(file.private_key); // throws unless it is PEM
   const client = auth.fromJSON(file, { transporterOptions: { timeout: LOGIN_TIMEOUT_MS } });
   // The library ignores `token_uri`, by which a key file names a private endpoint.

@@ -1,9 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeText } from "../../base/common/decode_text.ts";
 import { nameNodesOf, readHadoopSites } from "./hadoop_site.ts";
 
+const read = (texts: readonly string[], variables?: ReadonlyMap<string, string>) =>
+  readHadoopSites(
+    texts.map((text) => ({ path: "site.xml", text })),
+    variables,
+  );
+
 const site = (...pairs: readonly (readonly [string, string])[]) =>
-  readHadoopSites([
+  read([
     `<?xml version="1.0"?><!-- <property><name>no</name><value>1</value></property> --><configuration>${pairs
       .map(
         ([name, value]) =>
@@ -30,7 +37,7 @@ test("readHadoopSites() understands all kinds of XML and variables, and override
   );
   const property = (name: string, value: string, more = "") =>
     `<property ><name>${name}</name><value>${value}</value>${more}</property>`;
-  const core = `\ufeff<?xml version="1.0"?>\r\n<!DOCTYPE configuration [<!ENTITY x "y">]><configuration xmlns:xi="x">
+  const core = `\ufeff<?xml version="1.0"?>\r\n<?xml-stylesheet href="configuration.xsl"?><configuration xmlns:xi="x">
     ${property("fixed", "1", "<final> true </final>")}${property("host", "nn&#49;&#x2e;site")}
     <property name="short" value='"&lt;"'/>${property("nn", `${of("host")}:${of("port")}`)}</configuration>`;
   const hdfs = `<configuration>${property("fixed", "2")}${property("port", of("env.PORT:-8020"))}${property("loop", of("loop"))}
@@ -39,12 +46,25 @@ test("readHadoopSites() understands all kinds of XML and variables, and override
     ["user.name", "ann"],
     ["HOME", "/h"],
   ]);
-  assert.deepEqual(Object.fromEntries(readHadoopSites([core, hdfs], variables)), {
+  assert.deepEqual(Object.fromEntries(read([core, hdfs], variables)), {
     ...{ fixed: "1", host: "nn1.site", short: '"<"', nn: "nn1.site:8020", port: "8020" },
     ...{ loop: of("loop"), home: `/h/ann/${of("unknown")}` },
   });
   for (const bad of ["", "text", "<a>", "<a></b>", "<a>\n<b</a>", "</a>"])
-    assert.throws(() => readHadoopSites([bad]), /line \d: /, bad);
+    assert.throws(() => read([bad]), /site\.xml:\d: /, bad);
+});
+
+test("readHadoopSites() refuses a DOCTYPE, and properties that are not UTF-8", () => {
+  const xml = (value: string) =>
+    `<configuration><!-- für -->\r\n<property><name>a</name><description>für</description>\r\n<value>${value}</value></property></configuration>`;
+  const saved = (text: string, encoding: BufferEncoding) => () =>
+    read([decodeText(Buffer.from(text, encoding))]).get("a");
+  assert.equal(saved(`\ufeff${xml("ß")}`, "utf8")(), "ß");
+  assert.equal(saved(xml("007"), "latin1")(), "007");
+  assert.throws(saved(xml("ß"), "latin1"), /site\.xml:3: this line is not UTF-8/);
+  for (const mark of ["", "\ufeff"])
+    assert.throws(saved(mark + xml("b"), "utf16le"), /site\.xml:1: this line is not UTF-8/);
+  assert.throws(saved(`\n<!DOCTYPE configuration>${xml("b")}`, "utf8"), /site\.xml:2: A DOCTYPE/);
 });
 
 test("nameNodesOf() finds the HTTP servers of one name node", () => {

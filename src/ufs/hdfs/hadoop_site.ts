@@ -1,10 +1,12 @@
 /**
  * Reads Hadoop's site files, to find the name nodes of an hdfs:// URI and the addresses of their
- * HTTP servers. Pure.
+ * HTTP servers.
  * @module
  */
+
+import { requireDecoded } from "../../base/common/decode_text.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
-import { parseXml } from "./site_xml.ts";
+import { parseXml, type XmlElement, XmlSyntaxError } from "../../base/world/xml.ts";
 
 /** How name nodes serve the web: which property has the address, and its default port. */
 type Web = { readonly key: string; readonly port: number; readonly prefix: string };
@@ -16,25 +18,42 @@ const RPC_PORT = 8020;
 const SUBSTITUTIONS_MAX = 20;
 
 export type HadoopProperties = ReadonlyMap<string, string>;
+type SiteFile = { readonly path: string; readonly text: string };
+
+function rootOf({ path, text }: SiteFile): XmlElement {
+  try {
+    return parseXml(text);
+  } catch (error) {
+    if (!(error instanceof XmlSyntaxError)) throw error;
+    const { line, message } = error;
+    requireDecoded(text.split("\n")[line - 1] ?? "", path, line);
+    const remedy = "Make it well-formed XML without a DOCTYPE";
+    throw new RockpoolError("INVALID_ARGUMENT", `${path}:${line}: ${message}`, remedy);
+  }
+}
 
 /**
  * Reads the properties of site files. A later file overrides an earlier one, except for properties
  * that the earlier one marks as final. `${name}` in a value stands for another property, and
  * `${env.NAME}` for an environment variable; `${env.NAME:-text}` gives a default.
  * @param variables environment variables, and `user.name`
- * @throws RockpoolError INVALID_ARGUMENT when a file is not XML
+ * @throws RockpoolError INVALID_ARGUMENT when a file is not XML, or a property is not UTF-8
  */
 export function readHadoopSites(
-  files: readonly string[],
+  files: readonly SiteFile[],
   variables: ReadonlyMap<string, string> = new Map(),
 ): HadoopProperties {
   const found = new Map<string, string>();
   const final = new Set<string>();
-  for (const xml of files)
-    for (const element of parseXml(xml).children) {
+  for (const file of files)
+    for (const element of rootOf(file).children) {
       if (element.name !== "property") continue;
-      const field = (name: string) =>
-        element.children.find((child) => child.name === name)?.text ?? element.attributes.get(name);
+      const field = (name: string) => {
+        const child = element.children.find((one) => one.name === name);
+        const text = child?.text ?? element.attributes.get(name);
+        requireDecoded(text ?? "", file.path, (child ?? element).line);
+        return text;
+      };
       const name = field("name")?.trim() ?? "";
       const value = field("value");
       if (name === "" || value === undefined || final.has(name)) continue;

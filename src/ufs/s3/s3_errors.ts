@@ -4,7 +4,7 @@
  * @module
  */
 import { RockpoolError, type StatusName } from "../../base/common/errors.ts";
-import { unescaped } from "../hdfs/site_xml.ts";
+import { parseXml, XmlSyntaxError } from "../../base/world/xml.ts";
 import { isFinal, PROXY_REFUSED, StoreError, TOO_LARGE } from "../store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
@@ -189,10 +189,21 @@ export function errorOfObject({ Code = "", Message = "" }: ObjectError): unknown
 const fieldIn = (body: string, name: string) =>
   new RegExp(`<${name}>([^<]+)<`).exec(body)?.[1]?.trim();
 
+/** Only this element is parsed, since the body may be cut off. */
+function messageIn(body: string): string | undefined {
+  const escaped = fieldIn(body, "Message");
+  try {
+    return escaped && parseXml(`<Message>${escaped}</Message>`).text;
+  } catch (error) {
+    if (error instanceof XmlSyntaxError) return escaped;
+    throw error;
+  }
+}
+
 /** The error of an answer with another status than 2xx, in the form of the SDK's. */
 export function errorOfStatus(httpStatusCode: number, body: string): Error {
   const name = fieldIn(body, "Code") ?? (httpStatusCode === 404 ? "NotFound" : "");
-  const error = new Error(unescaped(fieldIn(body, "Message") ?? ""));
+  const error = new Error(messageIn(body) ?? "");
   return Object.assign(error, { name, $metadata: { httpStatusCode } });
 }
 
@@ -215,9 +226,7 @@ export function errorOfAnswer(body: string): Error {
   const code = fieldIn(body, "Code") ?? "";
   const isRefusal =
     code !== "" && !(code in STATUS_OF_CODE) && !OF_STORE.test(code) && !PASSING.test(code);
-  const error = new Error(
-    unescaped(fieldIn(body, "Message") ?? "an answer with the status 200 and no result"),
-  );
+  const error = new Error(messageIn(body) ?? "an answer with the status 200 and no result");
   return Object.assign(error, { name: code, $metadata: { httpStatusCode: isRefusal ? 409 : 503 } });
 }
 

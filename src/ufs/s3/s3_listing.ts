@@ -2,6 +2,7 @@
  * Listings of a bucket: their pages, their order, and a search in them.
  * @module
  */
+import { unescape as unescapeQuery } from "node:querystring";
 import type { ListObjectsV2CommandInput, ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
 import { uriEncode } from "../../base/common/uri_encode.ts";
 
@@ -111,18 +112,7 @@ export function bare(etag: string | undefined): string {
   return (etag ?? "").replaceAll('"', "");
 }
 
+/** Stores that keep objects as files may have names that are not UTF-8. They get U+FFFD. */
 function decoded(text: string): string {
-  if (!/[%+]/.test(text)) return text;
-  const plain = text.replaceAll("+", "%20");
-  try {
-    return decodeURIComponent(plain);
-  } catch (error) {
-    if (!(error instanceof URIError)) throw error;
-    // Stores that keep objects as files may have names that are not UTF-8. Invalid bytes are shown
-    // as U+FFFD, as in names of local files.
-    const bytes = plain.replace(/%([0-9a-f]{2})/gi, (_, hex: string) =>
-      String.fromCharCode(Number.parseInt(hex, 16)),
-    );
-    return Buffer.from(bytes, "latin1").toString();
-  }
+  return /[%+]/.test(text) ? unescapeQuery(text.replaceAll("+", " ")) : text;
 }

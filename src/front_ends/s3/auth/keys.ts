@@ -8,8 +8,10 @@
  * Only its owner may read the file, since signatures are checked with the secrets themselves.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import type { Stats } from "node:fs";
+import { requireDecoded } from "../../../base/common/decode_text.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { AccessKey } from "./signature.ts";
 
@@ -36,9 +38,10 @@ export function isOpenToOthers(
 /** Parses the file. @throws RockpoolError INVALID_ARGUMENT, which names the line */
 export function parseKeys(text: string, where: string): KeyTable {
   const table = new Map<string, AccessKey>();
-  for (const [at, line] of text.split("\n").entries()) {
+  for (const [at, line] of text.split(/\r\n|\r|\n/).entries()) {
     const words = line.trim().split(/\s+/);
     if (words[0] === "" || words[0]?.startsWith("#")) continue;
+    requireDecoded(line, where, at + 1);
     const [id = "", user = "", secret = ""] = words;
     const isKey = words.length === 3 && NAME.test(id) && NAME.test(user);
     if (!isKey || secret.length < SECRET_LENGTH_MIN || table.has(id))
@@ -75,6 +78,6 @@ export const keyLine = ({ id, user, secret }: AccessKey) => `${id} ${user} ${sec
 
 /** The file without the line of a key. Comments and other lines stay. */
 export function withoutKey(text: string, id: string): string {
-  const kept = text.split("\n").filter((line) => line.trim().split(/\s+/)[0] !== id);
+  const kept = text.split(/\r\n|\r|\n/).filter((line) => line.trim().split(/\s+/)[0] !== id);
   return kept.join("\n");
 }

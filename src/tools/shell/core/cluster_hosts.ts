@@ -47,7 +47,7 @@ function readHosts(path: string): readonly HostEntry[] {
   } catch (error) {
     throw new RockpoolError("NOT_FOUND", `Cannot read ${path}: ${messageOf(error)}`, KEEP);
   }
-  const hosts = parseHosts(decodeText(bytes, path), path);
+  const hosts = parseHosts(decodeText(bytes), path);
   if (hosts.length === 0)
     throw new RockpoolError("FAILED_PRECONDITION", `${path} names no host`, KEEP);
   return hosts;

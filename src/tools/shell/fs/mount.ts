@@ -5,11 +5,11 @@
 import { readFile } from "node:fs/promises";
 import { posix, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { decodeText } from "../../../base/common/decode_text.ts";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { quote } from "../../../base/common/quote.ts";
 import { formatSize } from "../../../base/common/units.ts";
 import { visible } from "../../../base/common/visible.ts";
-import { decodeLines } from "../../../base/conf/decode_lines.ts";
 import { parseProperties } from "../../../base/conf/properties_file.ts";
 import type { MountOptions, MountPoint } from "../../../client/file_status.ts";
 import { type FlagSpec, type ParsedArguments, UsageError } from "../core/arguments.ts";
@@ -77,7 +77,7 @@ async function fileOptions(console: Console, name: string): Promise<readonly [st
     const reason = messageOf(error);
     throw new RockpoolError("NOT_FOUND", `Cannot read the options in ${visible(name)}: ${reason}`);
   }
-  const { properties } = parseProperties(decodeLines(bytes, name));
+  const { properties } = parseProperties(decodeText(bytes), name);
   return properties.map(({ key, value }) => [key, value]);
 }
 

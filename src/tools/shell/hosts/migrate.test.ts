@@ -101,3 +101,17 @@ test("a folder without a configuration is refused with what to give instead", ()
   refusal(join(folder, "masters"), /masters is no folder$/);
   refusal(folder, /has neither alluxio-site\.properties nor alluxio-env\.sh$/);
 });
+
+test("each file with a value that is not UTF-8 is named with its line", () => {
+  const latin1 = (name: string, text: string) => writeFileSync(join(folder, name), text, "latin1");
+  latin1("alluxio-site.properties", "# für\nalluxio.master.journal.folder=/maß\n");
+  latin1("masters", "m1 # für\n");
+  writeFileSync(join(folder, "workers"), "\ufeffw1\r\n", "utf16le");
+  assert.deepEqual(
+    refused().map(({ text }) => text),
+    ["workers:1", "alluxio-site.properties:2"].map(
+      (at) => `${folder}/${at}: this line is not UTF-8`,
+    ),
+  );
+  assert.match(refused()[1]?.edit ?? "", /iconv/);
+});

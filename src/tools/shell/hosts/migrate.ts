@@ -6,9 +6,9 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join, resolve } from "node:path";
+import { decodeText } from "../../../base/common/decode_text.ts";
 import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import type { Assignment, Configuration } from "../../../base/conf/configuration.ts";
-import { decodeLines } from "../../../base/conf/decode_lines.ts";
 import type { Variables } from "../../../base/conf/environment.ts";
 import { ENV_FILE, loadConfiguration, SITE_FILE } from "../../../base/conf/load.ts";
 import { MasterKeys } from "../../../base/conf/master_keys.ts";
@@ -39,9 +39,8 @@ function requireConfiguration(confDir: string): void {
 function textOf(path: string): string | null {
   if (!existsSync(path)) return null;
   try {
-    return decodeLines(readFileSync(path), path);
+    return decodeText(readFileSync(path));
   } catch (error) {
-    if (isRockpoolError(error)) throw error;
     const text = `Cannot read ${path}: ${error instanceof Error ? error.message : error}`;
     throw new RockpoolError("INVALID_ARGUMENT", text, "Make the file readable for this user");
   }
@@ -49,7 +48,7 @@ function textOf(path: string): string | null {
 
 function siteAssignments(confDir: string): readonly Assignment[] {
   const path = join(confDir, SITE_FILE);
-  return parseProperties(textOf(path) ?? "").properties.map(({ key, value, line }) => ({
+  return parseProperties(textOf(path) ?? "", path).properties.map(({ key, value, line }) => ({
     name: key,
     value,
     origin: `${path}:${line}`,
@@ -103,16 +102,17 @@ export function differencesIn(
   place: { readonly home: string; readonly env: Variables },
 ): readonly Difference[] {
   requireConfiguration(confDir);
-  const assignments = siteAssignments(confDir);
-  const unreadable = unreadableValues(assignments);
   const { env, home } = place;
   // Variables of this shell are not those with which Alluxio was started.
   const variables = { PATH: env["PATH"], HOME: env["HOME"], ALLUXIO_SITE_CONF_DIR: confDir };
-  const definitions = unreadable.map(({ definition }) => definition);
-  const load = (kind: "master" | "worker") =>
-    loadConfiguration({ kind, definitions, variables, home, confDir });
-  const found = [...unreadable.map(({ difference }) => difference), ...hostDifferences(confDir)];
+  const found = [...hostDifferences(confDir)];
   try {
+    const assignments = siteAssignments(confDir);
+    const unreadable = unreadableValues(assignments);
+    found.unshift(...unreadable.map(({ difference }) => difference));
+    const definitions = unreadable.map(({ definition }) => definition);
+    const load = (kind: "master" | "worker") =>
+      loadConfiguration({ kind, definitions, variables, home, confDir });
     const [master, worker] = [load("master"), load("worker")];
     const configurations = { master: master.configuration, worker: worker.configuration };
     const replaced = new Set(definitions.map((text) => text.slice(0, text.indexOf("="))));

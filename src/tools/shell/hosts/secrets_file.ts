@@ -3,8 +3,10 @@
  * another. The file is replaced in one step: a daemon never reads half of it.
  * @module
  */
+
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { decodeText } from "../../../base/common/decode_text.ts";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { lockFolderAt } from "../../../base/world/folder_lock.ts";
 import { makeFolder } from "../../../base/world/folders.ts";
@@ -24,7 +26,7 @@ export type SecretsFile = {
 
 /** A missing file is empty. */
 export function readSecrets(path: string): string {
-  return existsSync(path) ? readFileSync(path, "utf8") : "";
+  return existsSync(path) ? decodeText(readFileSync(path)) : "";
 }
 
 /** @returns a function that releases the lock */
