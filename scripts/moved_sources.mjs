@@ -16,6 +16,8 @@ import { MIGRATION } from "$1/migration/migration.ts";`,
     "execute(attempt, { id: 1, action },",
     "execute(attempt, { action: await MIGRATION.currentAction(view, { id: 1, action }, (at) => olderAt(attempt, at)) },",
   ],
+  // A file that is published must have `xattr`, as every inode has.
+  ["...ours, replaces: [old] }", "...ours, replaces: [old], xattr: {} }"],
 ];
 
 export const followMoves = (source) =>

@@ -52,7 +52,7 @@ export function testSlowChanges(
     const { uri, held } = storeOf();
     const [from, to] = [`/${folder}/from`, `/${folder}/to`];
     const [ours, old] = [await put(from, "ours"), await put(to, "old")];
-    const file = { kind: "file", isInUfs: true, ...ours, replaces: [old] };
+    const file = { kind: "file", isInUfs: true, ...ours, replaces: [old], xattr: {} };
     const view = { inode: () => file, rules: () => 12 } as unknown as NamespaceView; // all that files need
     const leader = { isDeposed: false };
     const confirm = () => {
