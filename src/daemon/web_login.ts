@@ -11,7 +11,7 @@ import type { Configuration } from "../base/conf/configuration.ts";
 import { EdgeKeys } from "../base/conf/edge_keys.ts";
 import { areLoginsRequired, SecurityKeys } from "../base/conf/security_keys.ts";
 import { loginTokenHash } from "../base/world/login_token.ts";
-import { sleep } from "../base/world/waiting.ts";
+import { poll } from "../base/world/waiting.ts";
 import { WatchedFile } from "../base/world/watched_file.ts";
 import {
   type Bearer,
@@ -129,7 +129,7 @@ function passwordLogin(
       const label = `web login on ${hostname()}`.slice(0, 100);
       const token = await tokens.add(user, { label, lifeMs: WEB_LOGIN_MS });
       // A standby gets to know it a moment after the leader.
-      for (let tries = 0; tries < 20 && (await userOf(token)) === null; tries += 1) await sleep(50);
+      await poll(async () => (await userOf(token)) !== null, { everyMs: 50, timeoutMs: 1000 });
       return token;
     },
   };

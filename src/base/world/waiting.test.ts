@@ -10,6 +10,7 @@ import {
   Pauses,
   poll,
   retry,
+  retryPrepared,
   sleep,
   within,
 } from "./waiting.ts";
@@ -128,4 +129,21 @@ test("a sleep of a year does not end at once", async () => {
   await sleep(1); // Node fires timers that are too long after one millisecond, in order
   caller.abort();
   await assert.rejects(year, { status: "CANCELLED" });
+});
+
+test("retryPrepared() prepares each attempt, and never repeats a failed preparation", async () => {
+  const steps: string[] = [];
+  const prepare = async (attempt: number) => {
+    steps.push(`prepare ${attempt}`);
+    if (attempt === 3) throw new Error("deposed");
+    return attempt * 10;
+  };
+  const work = async (prepared: number) => {
+    steps.push(`work ${prepared}`);
+    throw new Error("lost");
+  };
+  const options = { attemptsMax: 9, retryIf: () => true };
+  await assert.rejects(retryPrepared(options, prepare, work), /deposed/);
+  assert.deepEqual(steps, ["prepare 1", "work 10", "prepare 2", "work 20", "prepare 3"]);
+  await assert.rejects(retryPrepared({ ...options, attemptsMax: 2 }, prepare, work), /lost/);
 });

@@ -182,6 +182,25 @@ export async function retry<T>(
     }
 }
 
+/**
+ * Like `retry`, with a step before each attempt whose failure is final: a check that this master
+ * still leads, or a look at the state that the last attempt has left.
+ */
+export function retryPrepared<Prepared, T>(
+  options: RetryOptions,
+  prepare: (attempt: number) => Promise<Prepared>,
+  work: (prepared: Prepared, attempt: number) => Promise<T>,
+): Promise<T> {
+  let isPrepared = false;
+  const retryIf = (error: unknown) => isPrepared && options.retryIf(error);
+  return retry({ ...options, retryIf }, async (attempt) => {
+    isPrepared = false;
+    const prepared = await prepare(attempt);
+    isPrepared = true;
+    return work(prepared, attempt);
+  });
+}
+
 /** A condition variable. */
 export class Condition {
   readonly #waiting: (() => void)[] = [];

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
+import { ignoring, isRockpoolError, withStatus } from "../../base/common/errors.ts";
+import { retry, retryPrepared } from "../../base/world/waiting.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../../client/file_system.ts";
 import {
@@ -350,15 +351,15 @@ export class Objects {
       const look = () => this.#matching(bucket, key, condition, original);
       return this.#change(look, async () => xattr);
     }
-    for (let tries = 1; ; tries++)
+    await retry({ attemptsMax: CREATE_TRIES, retryIf: withStatus("NOT_FOUND") }, async () => {
       try {
         await makeParents(this.files, root, path);
-        return await this.#makeDirectory(bucket, key, xattr, condition);
+        await this.#makeDirectory(bucket, key, xattr, condition);
       } catch (error) {
-        if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-        await this.bucket(bucket);
-        if (tries === CREATE_TRIES) throw error;
+        if (isRockpoolError(error, "NOT_FOUND")) await this.bucket(bucket);
+        throw error;
       }
+    });
   }
 
   /** @throws RockpoolError NOT_FOUND when others have just removed it or its parent */
@@ -393,17 +394,16 @@ export class Objects {
     look: () => Promise<FileStatus>,
     xattrOf: (status: FileStatus) => Promise<Xattr>,
   ): Promise<void> {
-    for (let tries = 1; ; tries++) {
+    const prepare = async () => {
       const status = await look();
       const xattr = await xattrOf(status);
-      const ttl = ttlOutlasting(decodeAttributes(xattr).lock, status);
-      try {
-        const target = { fileId: status.id, ifUnchanged: seen(status), ...this.#whileAwaited };
-        return await this.files.setAttribute(status.path, { xattr, ...ttl }, target);
-      } catch (error) {
-        if (!isChanged(error) || tries === CHANGED_TRIES) throw error;
-      }
-    }
+      return { status, change: { xattr, ...ttlOutlasting(decodeAttributes(xattr).lock, status) } };
+    };
+    const retries = { attemptsMax: CHANGED_TRIES, retryIf: isChanged };
+    await retryPrepared(retries, prepare, ({ status, change }) => {
+      const target = { fileId: status.id, ifUnchanged: seen(status), ...this.#whileAwaited };
+      return this.files.setAttribute(status.path, change, target);
+    });
   }
 
   /**
@@ -498,20 +498,19 @@ export class Objects {
     const path = layout.directory();
     const notEmpty = (cause?: unknown) =>
       new S3Error("BucketNotEmpty", null, { BucketName: bucket }, cause);
-    for (let tries = 1; ; tries++) {
+    const prepare = async () => {
       if (!(await hasNoObjects(this.files, path))) throw notEmpty();
       this.#options.signal?.throwIfAborted();
       await removeUnseen(this.files, path);
-      try {
-        await this.files.delete(path, this.#whileAwaited);
-        if (layout.isMounted) await layoutForgottenByAll();
-        return;
-      } catch (error) {
-        if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
-        // The store may have had bytes of what was removed, which are listed after that.
-        if (tries === STORE_TRIES) throw notEmpty(error);
-      }
-    }
+    };
+    // The store may have had bytes of what was removed, which are listed after that.
+    const retries = { attemptsMax: STORE_TRIES, retryIf: withStatus("FAILED_PRECONDITION") };
+    await retryPrepared(retries, prepare, async (_, attempt) => {
+      await this.files.delete(path, this.#whileAwaited).catch((error: unknown) => {
+        throw attempt === STORE_TRIES && retries.retryIf(error) ? notEmpty(error) : error;
+      });
+      if (layout.isMounted) await layoutForgottenByAll();
+    });
   }
 
   /**

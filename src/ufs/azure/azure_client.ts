@@ -6,10 +6,12 @@
  * same reason the login precedes that confirmation, instead of running inside the SDK's pipeline.
  * @module
  */
+
 import type { ContainerClient, Pipeline } from "@azure/storage-blob";
-import { isRockpoolError, type RockpoolError } from "../../base/common/errors.ts";
+import type { RockpoolError } from "../../base/common/errors.ts";
+import { retry } from "../../base/world/waiting.ts";
 import { cachedTokens } from "../access_tokens.ts";
-import { pauseAfter } from "../attempts.ts";
+import { storeRetries } from "../attempts.ts";
 import { isThrottling, s3Error } from "../s3/s3_errors.ts";
 import { despiteThrottling } from "../s3/s3_throttling.ts";
 import type { Confirm } from "../under_file_system.ts";
@@ -82,19 +84,19 @@ export class AzureClient {
     const { attemptsMax = ATTEMPTS_MAX } = this.#options;
     if (this.#login !== null) this.#token = await this.#login();
     this.#loaded ??= this.#load();
-    for (let attempt = 1; ; attempt++)
-      try {
-        const { container, pipeline } = await this.#loaded;
-        return await despiteThrottling(async () => {
-          await confirm?.();
-          return send(container, pipeline);
-        });
-      } catch (error) {
-        const found = this.error(what, error);
-        const isLast = isOnce || attempt >= attemptsMax || isThrottling(error);
-        if (!isRockpoolError(found, "UNAVAILABLE") || isLast) throw found;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
-      }
+    const loaded = this.#loaded;
+    const retries = storeRetries(isOnce ? 1 : attemptsMax, PAUSE_MIN_MS);
+    const retryIf = (error: unknown) =>
+      !isThrottling(error) && retries.retryIf(this.error(what, error));
+    return retry({ ...retries, retryIf }, async () => {
+      const { container, pipeline } = await loaded;
+      return despiteThrottling(async () => {
+        await confirm?.();
+        return send(container, pipeline);
+      });
+    }).catch((error: unknown) => {
+      throw this.error(what, error);
+    });
   }
 
   /** Moves one version of a path to a free name, in a hierarchical namespace. Not retried. */

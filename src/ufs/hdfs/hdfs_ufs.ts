@@ -14,10 +14,10 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { isRockpoolError, RockpoolError, withStatus } from "../../base/common/errors.ts";
 import { backgroundTimers } from "../../base/world/node_world.ts";
-import { sleep } from "../../base/world/waiting.ts";
-import { pauseAfter } from "../attempts.ts";
+import { retryPrepared, sleep } from "../../base/world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { findUnknownIn, removeKnownIn, type TreeEntry, type TreeStore } from "../known_tree.ts";
 import { KnownDisks } from "../local/known_disks.ts";
@@ -235,22 +235,24 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (options.replaces !== true && (await this.status(clean)) !== null)
       throw exists(path, IN_THE_WAY);
     const mayMake = options.makesParents !== false || (parentOf(clean) || "/") === this.#root;
-    for (let attempt = 1; ; attempt++) {
+    const needsParents = async () => {
       // Only when they are missing: the root may be renamed before the data node makes the file.
       const isLacking = (await this.#lacksParent(clean)) && mayMake;
-      const makesParents =
-        isLacking && !(await this.#directories.makeById(parentOf(clean), null, options.confirm));
-      try {
-        return await this.#begin(clean, { ...options, makesParents });
-      } catch (error) {
-        if (isNotADirectory(error)) throw nameTaken(path, "is below a file in the under store");
-        // The name node may have named a data node that is gone. The next attempt excludes it.
-        const isPassing =
-          isRockpoolError(error, "UNAVAILABLE") || (mayMake && isRockpoolError(error, "NOT_FOUND"));
-        if (!isPassing || attempt >= CREATE_ATTEMPTS_MAX) throw error;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
-      }
-    }
+      return (
+        isLacking && !(await this.#directories.makeById(parentOf(clean), null, options.confirm))
+      );
+    };
+    // The name node may have named a data node that is gone. The next attempt excludes it.
+    const retryIf = (error: unknown) =>
+      isRockpoolError(error, "UNAVAILABLE") || (mayMake && isRockpoolError(error, "NOT_FOUND"));
+    const retries = { ...storeRetries(CREATE_ATTEMPTS_MAX, PAUSE_MIN_MS), retryIf };
+    return retryPrepared(retries, needsParents, (makesParents) =>
+      this.#begin(clean, { ...options, makesParents }).catch((error: unknown) => {
+        throw isNotADirectory(error)
+          ? nameTaken(path, "is below a file in the under store")
+          : error;
+      }),
+    );
   }
 
   async #begin(
@@ -460,18 +462,22 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     confirm: Confirm | undefined,
   ): Promise<boolean> {
     const parameters = { recursive: isRecursive };
-    for (let attempt = 1; ; attempt++) {
+    const isGone = async (attempt: number) => {
+      // It may be done, and the name may be somebody else's by now.
+      if (attempt > 1 && (await this.#find(clean))?.fileId !== fileId) return true;
       await confirm?.();
-      try {
+      return false;
+    };
+    const attemptsMax = fileId === null ? 1 : REMOVE_ATTEMPTS_MAX;
+    return retryPrepared(
+      { attemptsMax, retryIf: withStatus("UNAVAILABLE") },
+      isGone,
+      async (isDone) => {
+        if (isDone) return true;
         const answer = await this.#client.call("DELETE", clean, "DELETE", parameters, true);
         return objectOf(answer)["boolean"] === true;
-      } catch (error) {
-        const mayRetry = fileId !== null && attempt < REMOVE_ATTEMPTS_MAX;
-        if (!isRockpoolError(error, "UNAVAILABLE") || !mayRetry) throw error;
-        // It may be done, and the name may be somebody else's by now.
-        if ((await this.#find(clean))?.fileId !== fileId) return true;
-      }
-    }
+      },
+    );
   }
 
   async findUnknown(path: string, known: KnownDirectory): Promise<string | null> {

@@ -9,9 +9,11 @@
  * object.
  * @module
  */
+
 import { type FileHandle, open } from "node:fs/promises";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
-import { pauseAfter } from "../attempts.ts";
+import { retry } from "../../base/world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import { requireLogName } from "../log_name.ts";
 import type { LogStore } from "../log_store.ts";
 import { probeLogStore } from "../log_store_probe.ts";
@@ -109,16 +111,14 @@ export class S3LogStore implements LogStore {
   async read(name: string): Promise<Uint8Array | null> {
     const key = this.#key(name);
     const deadlineMs = performance.now() + SETTLE_MAX_MS;
-    for (let attempt = 1; ; attempt++)
-      try {
-        return await this.#whole(key);
-      } catch (error) {
+    const retries = storeRetries(ATTEMPTS_MAX, PAUSE_MIN_MS);
+    const retryIf = (error: unknown) => performance.now() <= deadlineMs && retries.retryIf(error);
+    return retry({ ...retries, retryIf }, () =>
+      this.#whole(key).catch((error: unknown) => {
         if (isNothing(error)) return null;
-        const failure = this.#bucket.readError(key, error);
-        const isLast = attempt >= ATTEMPTS_MAX || performance.now() > deadlineMs;
-        if (failure.status !== "UNAVAILABLE" || isLast) throw failure;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
-      }
+        throw this.#bucket.readError(key, error);
+      }),
+    );
   }
 
   /** Reads a whole object. @throws Error also when the stream breaks */

@@ -5,8 +5,9 @@
  * else's by then. Not every store keeps to the condition that a removal can have.
  * @module
  */
-import { isRockpoolError } from "../../base/common/errors.ts";
-import { pauseAfter } from "../attempts.ts";
+
+import { retryPrepared } from "../../base/world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
 import type { ObjectHeads } from "./s3_types.ts";
 
@@ -26,15 +27,15 @@ export async function removeOneVersion(
   remove: () => Promise<boolean>,
   confirm?: Confirm,
 ): Promise<boolean> {
-  for (let attempt = 1; ; attempt++) {
+  const isGone = async (attempt: number) => {
+    // An object that is there by now was made after the removal: it stays.
+    if (attempt > 1 && (await bucket.head(key))?.etag !== etag) return true;
     await confirm?.();
-    try {
-      return (await remove()) || attempt > 1;
-    } catch (error) {
-      if (!isRockpoolError(error, "UNAVAILABLE") || attempt === ATTEMPTS_MAX) throw error;
-      await pauseAfter(attempt, PAUSE_MIN_MS);
-      // What is there by now was made after the removal: it stays.
-      if ((await bucket.head(key))?.etag !== etag) return true;
-    }
-  }
+    return false;
+  };
+  return retryPrepared(
+    storeRetries(ATTEMPTS_MAX, PAUSE_MIN_MS),
+    isGone,
+    async (isDone, attempt) => isDone || (await remove()) || attempt > 1,
+  );
 }

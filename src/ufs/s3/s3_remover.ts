@@ -3,8 +3,10 @@
  * know that call. A `confirm` is called before each call.
  * @module
  */
+
 import { forEachLimited } from "../../base/world/concurrency.ts";
-import { pauseAfter } from "../attempts.ts";
+import { retryPrepared } from "../../base/world/waiting.ts";
+import { storeRetries } from "../attempts.ts";
 import type { Confirm } from "../under_file_system.ts";
 import {
   isUnknownCall,
@@ -98,20 +100,19 @@ export class S3Remover {
    */
   async #repeatInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     let rest = objects;
-    for (let attempt = 1; rest.length > 0; attempt++)
-      try {
-        return await this.#removeInBulk(rest, confirm);
-      } catch (error) {
-        const isPassing = error instanceof S3Error && error.status === "UNAVAILABLE";
-        if (!isPassing || attempt === ATTEMPTS_MAX) throw error;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
-        const settled = new Set<string>();
-        await forEachLimited(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
-          if (etag !== null && (await this.#bucket.head(key))?.etag !== etag) settled.add(key);
-        });
-        rest = rest.filter(({ key }) => !settled.has(key));
-      }
-    return [];
+    const dropSettled = async (attempt: number) => {
+      if (attempt === 1) return;
+      const settled = new Set<string>();
+      await forEachLimited(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
+        if (etag !== null && (await this.#bucket.head(key))?.etag !== etag) settled.add(key);
+      });
+      rest = rest.filter(({ key }) => !settled.has(key));
+    };
+    const retryIf = (error: unknown) => error instanceof S3Error && error.status === "UNAVAILABLE";
+    const retries = { ...storeRetries(ATTEMPTS_MAX, PAUSE_MIN_MS), retryIf };
+    return retryPrepared(retries, dropSettled, async () =>
+      rest.length === 0 ? [] : this.#removeInBulk(rest, confirm),
+    );
   }
 
   async #removeInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {

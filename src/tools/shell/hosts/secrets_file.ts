@@ -11,7 +11,7 @@ import { isRockpoolError } from "../../../base/common/errors.ts";
 import { lockFolderAt } from "../../../base/world/folder_lock.ts";
 import { makeFolder } from "../../../base/world/folders.ts";
 import { replaceFile } from "../../../base/world/replace_file.ts";
-import { sleep } from "../../../base/world/waiting.ts";
+import { retry } from "../../../base/world/waiting.ts";
 
 const LOCKED_MS_MAX = 10_000;
 const TRY_EVERY_MS = 20;
@@ -32,16 +32,15 @@ export function readSecrets(path: string): string {
 /** @returns a function that releases the lock */
 async function lock({ path, content }: SecretsFile, signal: AbortSignal): Promise<() => void> {
   const deadlineMs = performance.now() + LOCKED_MS_MAX;
-  for (; ; await sleep(TRY_EVERY_MS, { signal }))
-    try {
-      return lockFolderAt(`${path}.lock`, {
-        subject: `The file of ${content} ${path}`,
-        remedy: "Wait for that command, or end it",
-        onTakenOver: () => {}, // left by a command that was killed
-      });
-    } catch (error) {
-      if (!isRockpoolError(error, "UNAVAILABLE") || performance.now() > deadlineMs) throw error;
-    }
+  const retryIf = (error: unknown) =>
+    isRockpoolError(error, "UNAVAILABLE") && performance.now() <= deadlineMs;
+  return retry({ attemptsMax: Infinity, retryIf, delayMs: () => TRY_EVERY_MS, signal }, async () =>
+    lockFolderAt(`${path}.lock`, {
+      subject: `The file of ${content} ${path}`,
+      remedy: "Wait for that command, or end it",
+      onTakenOver: () => {}, // left by a command that was killed
+    }),
+  );
 }
 
 /** @param changed makes the new text of the old one; the file stays when it throws */
