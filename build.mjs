@@ -88,7 +88,7 @@ function writeNotices(folder, metafiles) {
 
 /** Packages that are CommonJS inside ask for `require`, which a module does not have. */
 const REQUIRE =
-  'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
+  'import { createRequire as bannerRequire } from "node:module"; const require = bannerRequire(import.meta.url);';
 
 /**
  * Daemons, and what they start. In pieces, so that a worker does not load what only a master needs;
