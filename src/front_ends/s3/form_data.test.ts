@@ -55,3 +55,8 @@ test("large fields are refused also when the file arrives with them", async () =
   const body = `${part("name=a", "x".repeat(70_000))}${FILE}--edge--\r\n`;
   await assert.rejects(read(body, body.length), /too large/);
 });
+
+test("a form needs a boundary", async () => {
+  const source = (async function* () {})();
+  await assert.rejects(readForm("multipart/form-data", source), { code: "MalformedPOSTRequest" });
+});

@@ -25,14 +25,15 @@ export type Form = {
 const malformed = () => new S3Error("MalformedPOSTRequest");
 
 async function parserFor(contentType: string): Promise<BusboyInstance> {
-  const { Busboy } = await import("@fastify/busboy");
+  // Bundled, a CommonJS package has only a default export.
+  const { Busboy } = (await import("@fastify/busboy")).default;
   try {
     return new Busboy({
       headers: { "content-type": contentType },
       isPartAFile: (name) => name?.toLowerCase() === "file",
     });
-  } catch {
-    throw malformed(); // it has no boundary
+  } catch (error) {
+    throw error instanceof TypeError ? error : malformed(); // it has no boundary
   }
 }
 
