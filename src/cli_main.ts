@@ -4,12 +4,13 @@
  * @module
  */
 import { setMaxListeners } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "./base/common/errors.ts";
+import { VERSION } from "./base/common/version.ts";
 import { defaultHome } from "./base/conf/load.ts";
 import { asCalled, calledAs } from "./tools/launch/called_as.ts";
 import type { LocalParts } from "./tools/local/cluster.ts";
@@ -22,12 +23,6 @@ const here = dirname(fileURLToPath(import.meta.url));
 const home = dirname(here);
 const mainScript = join(here, "main.js");
 const cliScript = join(here, "cli.cjs");
-
-function version(): string {
-  const text = readFileSync(join(home, "package.json"), "utf8");
-  const found = (JSON.parse(text) as { version?: unknown }).version; // checked right below
-  return typeof found === "string" ? found : "unknown";
-}
 
 /** Aborted by Ctrl-C, and when the reader of standard output has closed it. */
 const aborter = new AbortController();
@@ -148,7 +143,7 @@ async function localParts(): Promise<LocalParts> {
 }
 
 const parts: ShellParts = {
-  version: version(),
+  version: VERSION,
   async runLocal(words, console) {
     const { runLocal } = await import("./tools/local/commands.ts");
     return runLocal(words, {

@@ -15,8 +15,8 @@ import {
   type FileInfoInit,
   FileSystemMasterClientService,
 } from "../src/network/proto/gen/file_system_master.ts";
+import { MasterRole } from "../src/network/proto/gen/master_role.ts";
 import { MetaMasterConfigurationService } from "../src/network/proto/gen/meta_master.ts";
-import { ServiceVersionClientService } from "../src/network/proto/gen/version.ts";
 import { SaslAuthentication } from "../src/network/rpc/sasl.ts";
 import { bidi, type ServiceTable, serverStream, unary } from "../src/network/rpc/service.ts";
 import { type WriteMessage, writeBlockShape } from "../src/network/rpc/write_messages.ts";
@@ -420,12 +420,12 @@ export class FakeCluster {
     };
     return [
       {
-        name: ServiceVersionClientService.name,
+        name: MasterRole.name,
         isAuthenticated: false,
         methods: [
-          unary(ServiceVersionClientService.methods.getServiceVersion, () => {
+          unary(MasterRole.methods.GetRole, () => {
             leading();
-            return { version: 2 };
+            return { isServing: true };
           }),
         ],
       },

@@ -9,7 +9,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { FileSystem } from "../../src/client/file_system.ts";
+import { ignoring } from "../../src/base/common/errors.ts";
+import { BlockMasterClientService } from "../../src/network/proto/gen/block_master.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { fetchJars } from "../../test/interop/java_client.ts";
 
 const MASTERS = [0, 1, 2] as const;
@@ -147,18 +149,28 @@ export class AlluxioCluster {
 
   /** Waits until the leader knows all workers. @returns its number */
   async untilServing(): Promise<number> {
-    const files = await FileSystem.connect({
-      masters: this.addresses(),
-      user: "root",
-      callTimeoutMs: 300_000,
-    });
+    const { GetWorkerInfoList } = BlockMasterClientService.methods;
+    // Rockpool's client does not work with Alluxio's masters. Their standbys refuse this call.
+    const channels = this.#masters.map((_, i) =>
+      openChannel({
+        host: "127.0.0.1",
+        port: this.#basePort + i * 2,
+        auth: { kind: "simple", user: "root" },
+      }),
+    );
+    const ask = (channel: RpcChannel) =>
+      channel.unary(GetWorkerInfoList, {}, { deadlineMs: 2000 }).catch(ignoring());
     try {
-      while ((await files.workers()).length < this.#workers.length) await delay(200);
-      return this.addresses()
-        .split(",")
-        .indexOf(files.leaderAddress() ?? "");
+      for (const endMs = performance.now() + 300_000; performance.now() < endMs; await delay(200)) {
+        const answers = await Promise.all(channels.map(ask));
+        const leader = answers.findIndex(
+          (answer) => answer !== null && answer.workerInfos.length >= this.#workers.length,
+        );
+        if (leader >= 0) return leader;
+      }
+      throw new Error("No master of Alluxio knows all workers");
     } finally {
-      await files.close();
+      for (const channel of channels) channel.close();
     }
   }
 

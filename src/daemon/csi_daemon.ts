@@ -2,10 +2,11 @@
  * The processes `csi`, the driver for Kubernetes' volumes, and `csi-keeper`.
  * @module
  */
-import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf, RockpoolError } from "../base/common/errors.ts";
+import { VERSION } from "../base/common/version.ts";
 import { CommonKeys } from "../base/conf/common_keys.ts";
 import { CsiKeys } from "../base/conf/csi_keys.ts";
 import { knownNames } from "../base/conf/keys.ts";
@@ -44,11 +45,6 @@ function definitionsOf(option: string): readonly string[] {
   } catch (error) {
     throw new RockpoolError("INVALID_ARGUMENT", `mountOptions: ${messageOf(error)}`);
   }
-}
-
-function versionOf({ scriptFolder }: DaemonContext): string {
-  const text = readFileSync(new URL("../package.json", scriptFolder), "utf8");
-  return (JSON.parse(text) as { version: string }).version;
 }
 
 function makeStateRoot({ configuration }: DaemonContext): string {
@@ -131,7 +127,7 @@ class CsiDaemon implements Daemon {
     const onRefused = (reason: string) =>
       telemetry.logger.log("error", "csi", "registrationRefused", { reason });
     for (const service of [
-      identityService(name, versionOf(this.#context)),
+      identityService(name, VERSION),
       registrationService(name, socket, onRefused),
       controllerService(files),
       nodeService({

@@ -24,6 +24,7 @@ import {
   type FileInfoInit,
   FileSystemMasterWorkerService,
 } from "../network/proto/gen/file_system_master.ts";
+import { MasterRole } from "../network/proto/gen/master_role.ts";
 import {
   ClusterIdentity,
   FoundBlocks,
@@ -33,7 +34,6 @@ import {
   WorkerControl,
   WorkerFarewell,
 } from "../network/proto/gen/rockpool_internal.ts";
-import { ServiceVersionClientService } from "../network/proto/gen/version.ts";
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import type { RpcChannel } from "../network/rpc/channel.ts";
 import { openChannel } from "../network/rpc/channel.ts";
@@ -133,12 +133,12 @@ export class FakeMaster {
   #tables(): ServiceTable[] {
     return [
       {
-        name: ServiceVersionClientService.name,
+        name: MasterRole.name,
         isAuthenticated: false,
         methods: [
-          unary(ServiceVersionClientService.methods.getServiceVersion, () => {
+          unary(MasterRole.methods.GetRole, () => {
             this.#mustLead();
-            return { version: 2 };
+            return { isServing: true };
           }),
         ],
       },

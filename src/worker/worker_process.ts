@@ -547,7 +547,7 @@ function syncWith(
     ...deps,
     masters: options.masters,
     linkTo({ host, port }) {
-      const channel = openChannel({ host, port, auth, keepalive: KEEPALIVE });
+      const channel = openChannel({ host, port, auth, keepalive: KEEPALIVE, isMaster: true });
       return new MasterLink({ ...deps, channel, options: { ...options, address } });
     },
     options: { pinIntervalMs, silenceMs },

@@ -8,15 +8,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { after, describe, type TestContext, test } from "node:test";
+import { after, type TestContext, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { type EdgePackage, edgePackage } from "../process/edge_package.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { buildRelease, hasRelease } from "../process/released_build.ts";
 import { pausedDownloads } from "./downloads.ts";
 
-const RELEASE = "28799a2";
-const LAST_RELEASE = "a99835b";
+const LAST_RELEASE = "3efe416";
 const SECRET = randomBytes(32).toString("hex");
 /** More than the kernel buffers for a connection. */
 const FILM = randomBytes(16 << 20);
@@ -96,37 +95,20 @@ async function use(from: EdgePackage, client: ReturnType<EdgePackage["connect"]>
   assert.equal((await client.status("/b")).lengthBytes, 3_000_000);
 }
 
-for (const release of [RELEASE, LAST_RELEASE])
-  test(`the client of ${release} uses this cluster`, { skip: !hasRelease(release) }, async (t) => {
-    const old = await edgePackage(dirname(dirname(buildRelease(release))));
-    const client = (await start(t, ["rockpool.edge.memory.max=32MB"])).connect({}, old);
-    await use(old, client);
-    // Most of these wait for admission.
-    const upload = (_: unknown, at: number) => old.writeFile(client, `/${at}`, FILM.subarray(-4e6));
-    await Promise.all(Array.from({ length: 12 }, upload));
-    assert.ok(FILM.subarray(-4e6).equals(await client.read("/11")));
-  });
+const skip = !hasRelease(LAST_RELEASE);
 
-test(`this client uses a cluster of ${LAST_RELEASE}, which refuses a limit that it would ignore`, {
-  skip: !hasRelease(LAST_RELEASE),
-}, async (t) => {
-  const { connect, signed } = await start(t, [], { cli: buildRelease(LAST_RELEASE) });
-  await use(edge, connect());
-  const token = await edge.signToken({ ...signed, write: true, writeBytesMax: 5 });
-  await assert.rejects(connect({ token }).status("/film"), { status: "UNAUTHENTICATED" });
+test("the client of the last release uses this cluster", { skip }, async (t) => {
+  const old = await edgePackage(dirname(dirname(buildRelease(LAST_RELEASE))));
+  const client = (await start(t, ["rockpool.edge.memory.max=32MB"])).connect({}, old);
+  await use(old, client);
+  // Most of these wait for admission.
+  const upload = (_: unknown, at: number) => old.writeFile(client, `/${at}`, FILM.subarray(-4e6));
+  await Promise.all(Array.from({ length: 12 }, upload));
+  assert.ok(FILM.subarray(-4e6).equals(await client.read("/11")));
 });
 
-describe(`with release ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
-  test("this client uses its cluster, which refuses what it would get wrong", async (t) => {
-    const { connect, signed } = await start(t, [], { cli: buildRelease(RELEASE) });
-    await use(edge, connect());
-    const { mock } = t.mock.method(globalThis, "fetch");
-    assert.ok(FILM.subarray(-9).equals(await connect().read("/film", { suffix: 9 })));
-    assert.equal(mock.callCount(), 0, "it is known to have no HTTP route");
-    const token = await edge.signToken({ ...signed, folder: "/sub" });
-    await assert.rejects(connect({ token }).status("/film"), { status: "UNAUTHENTICATED" });
-    await assert.rejects(edge.writeFile(connect(), "/b", "", { ifMatch: '"x"' }), {
-      status: "UNIMPLEMENTED",
-    });
-  });
+test("this client uses a cluster of the last release", { skip }, async (t) => {
+  const { connect } = await start(t, [], { cli: buildRelease(LAST_RELEASE) });
+  await use(edge, connect());
+  assert.ok(FILM.subarray(-9).equals(await connect().read("/film", { suffix: 9 })));
 });

@@ -178,6 +178,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.RenamePOptions 1050 replaces_empty_directory optional bool -",
   "field alluxio.grpc.sasl.SaslMessage 1050 groups optional string -",
   "field alluxio.grpc.sasl.SaslMessage 1051 instanceId optional string -",
+  "field alluxio.grpc.sasl.SaslMessage 1052 version optional string -",
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
   "field alluxio.grpc.file.UnmountPResponse 1000 warning optional string -",

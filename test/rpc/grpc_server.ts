@@ -92,6 +92,7 @@ function transportCall(call: RawCall): TransportCall {
   return {
     getPeer: () => call.getPeer(),
     channelId: typeof channelId === "string" ? channelId : undefined,
+    userAgent: call.metadata.get("user-agent")[0]?.toString(),
     trust: trustOf(session.socket),
     presence: () => presenceOf(session),
     onCancelled: (tell) => call.on("cancelled", tell),

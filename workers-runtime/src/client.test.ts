@@ -142,6 +142,19 @@ test("a wrong token fails at once; masters that are all down fail when the budge
   await assert.rejects(masters.client({ budgetMs: 150 }).status("/big"), failsWith("UNAVAILABLE"));
 });
 
+test("a master that would ignore the conditions of reads and writes is refused at once", async (t) => {
+  t.mock.method(JSON, "stringify", withoutCapabilities(JSON.stringify));
+  const client = cluster().client({ budgetMs: 2 ** 30 });
+  await assert.rejects(client.status("/big"), failsWith("UNIMPLEMENTED"));
+  assert.equal(client.counts.connects, 1);
+});
+
+/** Makes the masters' WELCOME name no capabilities. */
+function withoutCapabilities(stringify: typeof JSON.stringify) {
+  return (value: unknown) =>
+    stringify(value, (key, field) => (key === "capabilities" ? [] : field));
+}
+
 test("a leader that falls silent is left for another one", async () => {
   const masters = cluster();
   const client = masters.client({ stallMs: 60 });

@@ -278,11 +278,6 @@ export class RockpoolClient {
     }
   }
 
-  /** @deprecated The former name of `deadline`. */
-  patience(signal?: AbortSignal): Deadline {
-    return this.deadline(signal);
-  }
-
   deadline(signal?: AbortSignal): Deadline {
     return deadlineOf(this.#options.budgetMs ?? 10_000, signal, () => {
       const session = this.#session;

@@ -2,7 +2,7 @@
  * Single calls and blocks over plain HTTP, on the connections that the platform keeps.
  *
  * It neither retries nor searches. After a failure the client turns to its WebSocket, which finds
- * the leader, and which older clusters have, too.
+ * the leader.
  * @module
  */
 import { type Crc, PROTOCOL_VERSION } from "../../src/front_ends/edge/frame.ts";
@@ -25,7 +25,7 @@ export type HttpOptions = {
   readonly stallMs: number;
 };
 
-/** An older master may be upgraded, and a worker may come back. */
+/** A proxy may be reconfigured, and a worker may come back. */
 const AVOIDED_MS = 120_000;
 /** A worker that has never answered gets so many hedging delays: a firewall may drop the packets. */
 const FIRST_ANSWER_HEDGES = 4;

@@ -28,7 +28,7 @@ export class KnownCluster {
     return said.leader ? this.#url(said.leader) : undefined;
   }
 
-  /** Sends no HTTP request there for a while: it is too old, or cannot be reached from here. */
+  /** Sends no HTTP request there for a while: it takes none, or cannot be reached from here. */
   avoid(target: string, ms: number): void {
     this.#avoidedUntilMs.set(target, Date.now() + ms);
   }

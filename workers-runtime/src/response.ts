@@ -98,11 +98,10 @@ async function fileDraft(visit: Visit, path: string, select: Selection): Promise
   const isWhole = select.method === "GET" && Object.keys(select).length === 1;
   let first: Opened;
   try {
-    // Masters that do not know `select` send the status alone.
     first = await client.open(path, {
       headers: options.storedHeaders !== false,
       signal,
-      ...(!isWhole && { select, length: 0 }),
+      ...(!isWhole && { select }),
     });
   } catch (error) {
     const mayDo = !isWhole && hasStatus(error, "PERMISSION_DENIED");

@@ -40,7 +40,6 @@ const DIRECT_ABOVE_BYTES = 1024 * 1024;
 export class ResumableRead {
   readonly #path: string;
   readonly #routes: ReadRoutes;
-  readonly #suffix: number | undefined;
   #block: ReadRoutes["block"];
   /** Fields of the next request. Undefined ones are not sent. */
   #wanted: object;
@@ -52,17 +51,8 @@ export class ResumableRead {
     const { offset, length, suffix, select, etag, headers, direct } = options;
     this.#path = path;
     this.#routes = routes;
-    this.#suffix = suffix;
     this.#block = direct === false ? undefined : routes.block;
-    // Masters that do not know `suffix` send the status alone.
-    this.#wanted = {
-      offset,
-      length: suffix === undefined ? length : 0,
-      suffix,
-      select,
-      etag,
-      headers,
-    };
+    this.#wanted = { offset, length, suffix, select, etag, headers };
   }
 
   /** Yields a description of the read first, and then the bytes. */
@@ -104,11 +94,7 @@ export class ResumableRead {
   }
 
   #begin({ version, places: _, ...head }: ReadHead): Head {
-    const { id, etag, lengthBytes } = head.status;
-    if (this.#suffix !== undefined) {
-      head.length = Math.min(this.#suffix, lengthBytes);
-      head.offset = lengthBytes - head.length;
-    }
+    const { id, etag } = head.status;
     this.#at = head.offset;
     this.#end = head.offset + head.length;
     this.#wanted = { id, version, etag };

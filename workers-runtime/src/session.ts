@@ -17,7 +17,7 @@ import {
 } from "../../src/front_ends/edge/frame.ts";
 import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/front_ends/edge/words.ts";
 import type { Deadline } from "./deadline.ts";
-import { type EdgeError, errorOf, unavailable } from "./edge_error.ts";
+import { EdgeError, errorOf, unavailable } from "./edge_error.ts";
 
 export type SessionOptions = {
   readonly hello: { readonly [key in Exclude<keyof Hello, "version">]: Hello[key] | undefined };
@@ -195,7 +195,10 @@ export class Session {
       call.frames.push(frame);
       call.wake?.();
     } else if (type === FRAME.welcome) {
-      this.#settle?.[0](documentOf(frame));
+      const welcome: Welcome = documentOf(frame);
+      // Such a master would ignore the conditions of reads and writes.
+      if (welcome.capabilities.includes("upload")) this.#settle?.[0](welcome);
+      else this.fail(new EdgeError("UNIMPLEMENTED", "This cluster is too old", "Upgrade it"));
       this.#settle = undefined;
     } else if (type === FRAME.moved) {
       this.moved = documentOf(frame);

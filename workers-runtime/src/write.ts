@@ -69,13 +69,6 @@ export async function writeFile(
   };
   const outcome = await client.retried(async (session, deadline) => {
     const welcome = await Promise.race([deadline.gone, session.welcomed]);
-    const isPlain = length !== undefined && ifMatch === undefined && !headers;
-    if (!isPlain && !welcome.capabilities.includes("upload"))
-      throw new EdgeError(
-        "UNIMPLEMENTED",
-        "This cluster takes no streams, conditions or headers in a write",
-        "Upgrade it to 0.6.0",
-      );
     const upload = new Upload(session, welcome, deadline);
     try {
       return await upload.run(request, source, isProgress);

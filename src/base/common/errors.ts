@@ -69,6 +69,8 @@ export const ERROR_REASONS = [
   "STALE_VERSION",
   /** Bytes were damaged in transit, so another attempt may succeed. */
   "CHECKSUM_MISMATCH",
+  /** One of the two processes is too old for the other. */
+  "VERSION_MISMATCH",
 ] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 

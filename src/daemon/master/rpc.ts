@@ -167,6 +167,7 @@ export function masterRpcServer(
   const { configuration, telemetry, world } = context;
   const log = telemetry.listen<Parameters<NonNullable<RpcServerOptions["onEvent"]>>[0]>("rpc", {
     malformedMessage: "warn",
+    peerRefused: "warn",
     handlerFailed: "error",
   });
   const options = {

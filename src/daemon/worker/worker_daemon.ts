@@ -6,7 +6,7 @@
 import { accessSync, chmodSync, constants } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { EXIT, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../base/common/limits.ts";
 import { masterRpcAddresses, zookeeperServers } from "../../base/conf/cluster.ts";
 import { CommonKeys } from "../../base/conf/common_keys.ts";
@@ -25,6 +25,7 @@ import { makeFolder } from "../../base/world/folders.ts";
 import { memoryFor } from "../../data_plane/sizing.ts";
 import type { WebServer } from "../../front_ends/web/server.ts";
 import type { RpcServerEvent } from "../../network/rpc/call_runner.ts";
+import { WORKER_REVISION } from "../../network/rpc/peer_version.ts";
 import { UnderStores } from "../../ufs/configured/under_stores.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { loadSdk } from "../../ufs/s3/s3_loading.ts";
@@ -65,7 +66,6 @@ import { startWorkerWeb } from "./worker_web.ts";
 
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const PIN_INTERVAL_MS = 1000;
-export const BUILD_REVISION = "rockpool";
 
 function evictionOrder(configuration: Configuration): NonNullable<BlockStoreOptions["eviction"]> {
   const annotator = configuration.get(WorkerKeys.annotator);
@@ -140,7 +140,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     tls: serverTls(configuration),
     windowBytes: STREAM_WINDOW_BYTES,
     buildVersion: configuration.get(CommonKeys.version),
-    buildRevision: BUILD_REVISION,
+    buildRevision: WORKER_REVISION,
     vcpuCount: availableParallelism(),
     configuration: reportOf(configuration),
   };
@@ -211,6 +211,8 @@ class WorkerDaemon implements Daemon {
       blockQuarantined: "error",
       blockFilesGone: "error",
       masterOfOtherCluster: "error",
+      masterVersionMismatch: "error",
+      peerRefused: "warn",
     });
     // The first tier may be a RAM disk, which is empty after a reboot.
     const logs = configuration.get(CommonKeys.logsDir);
@@ -234,6 +236,8 @@ class WorkerDaemon implements Daemon {
       storeMetrics: () => meters.metrics(),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
       onEvent: (event) => {
+        if (event.kind === "noUsableMaster")
+          return context.fatal(EXIT.cannotStart, event.kind, { reason: event.reason });
         log(event);
         endOnBug(context, event);
       },

@@ -38,7 +38,7 @@ const UPLOAD_BYTES_MAX = 8 * 1024 * 1024;
 const UPLOAD_BYTES_MIN = 512 * 1024;
 /**
  * Stands between the last name and the directory's id in the `next` of a listing. No name contains
- * it, and it sorts first: an older master, which takes all for a name, goes on at the same entry.
+ * it.
  */
 const BEFORE_ID = "\0";
 

@@ -107,7 +107,7 @@ export type ReadHead = {
   readonly status: EdgeStatus;
   readonly offset: number;
   readonly length: number;
-  /** Names the content, whatever its path and times. Masters before 0.6.0 leave it out. */
+  /** Names the content, whatever its path and times. */
   readonly version?: string;
   /** By lower-case name. User metadata begins with `x-amz-meta-`. */
   readonly headers?: Readonly<Record<string, string>>;

@@ -12,6 +12,7 @@ import {
   type OpenSessionRequest,
   type RenewDirectoriesRequest,
 } from "../../network/proto/gen/sessions.ts";
+import { requireSupportedCache } from "../../network/rpc/peer_version.ts";
 import type { ServiceTable } from "../../network/rpc/service.ts";
 import { lockFromWire, lockToWire } from "../../network/rpc/wire_lock.ts";
 import { isStoreFailure } from "../leader/leader_error.ts";
@@ -87,6 +88,7 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         return sessions.heartbeat({ openBlocks, ...beat });
       }),
       leaderUnary(ports, methods.LeaseDirectory, async (request, context) => {
+        requireSupportedCache(request);
         const { path, watch, startAfter, syncIntervalMs } = request;
         const call = await callOf(ports, context, { syncIntervalMs });
         const purpose = PURPOSES[request.purpose ?? 0] ?? "lookups";

@@ -29,6 +29,7 @@ import {
   FoundBlocks,
   WorkerFarewell,
 } from "../../network/proto/gen/rockpool_internal.ts";
+import { requireSupportedWorker } from "../../network/rpc/peer_version.ts";
 import { bidi, ENCODED, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import { SharedAnswer } from "../../network/rpc/shared_answer.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
@@ -329,6 +330,7 @@ function begin(
   const { options, totalBytesOnTiers, usedBytesOnTiers, storageTiers } = request;
   if (storageTiers.length === 0)
     throw new RockpoolError("INVALID_ARGUMENT", "A registration begins with the worker's tiers");
+  requireSupportedWorker(options);
   const interval = options?.configs.find(({ name }) => name === HEARTBEAT_INTERVAL);
   return blocks.beginRegistration(workerIdFromWire(request.workerId), {
     tiers: storageTiers.map((alias) => ({

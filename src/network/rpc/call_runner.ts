@@ -9,6 +9,7 @@
  */
 
 import { performance } from "node:perf_hooks";
+import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { type ErrorReason, RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
 import { visible } from "../../base/common/visible.ts";
@@ -16,6 +17,11 @@ import { orTimeout } from "../../base/world/waiting.ts";
 import type { ThreadPool } from "../../data_plane/thread_pool.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Trust } from "../tls/acceptor.ts";
 import { cancelledBy } from "./message_stream.ts";
+import {
+  isVersionMismatch,
+  requireSupportedCaller,
+  requireSupportedLogin,
+} from "./peer_version.ts";
 import type { CallContext, Caller, Presence } from "./service.ts";
 
 /** Finds the caller of a call. */
@@ -34,7 +40,9 @@ export type RpcServerEvent =
       readonly path: string;
       readonly peer: string;
       readonly reason: string;
-    };
+    }
+  /** The caller or this server is too old for the other. */
+  | { readonly kind: "peerRefused"; readonly peer: string; readonly reason: string };
 
 export type RpcServerOptions = {
   readonly authenticator: Authenticator;
@@ -57,6 +65,7 @@ export interface TransportCall {
   getPeer(): string;
   /** The `channel-id` in the call's metadata. */
   readonly channelId: string | undefined;
+  readonly userAgent: string | undefined;
   readonly trust: Trust;
   /** That of the connection, which is then kept open while its client is there. */
   presence(): Presence;
@@ -84,6 +93,7 @@ const STATUS_CHARS_MAX = 3500;
 export const PROMPT_TRIP_MS = 50;
 /** A distant client has no prompt round trips. */
 const TRIPS_MAX = 3;
+const REFUSALS_MAX = 1000;
 
 class ServerContext implements CallContext {
   readonly caller: Caller | null;
@@ -178,6 +188,7 @@ export class CallRunner {
   /** Number of running calls. A server waits for them before it closes. */
   #activeCount = 0;
   #onIdle: (() => void) | null = null;
+  readonly #refusals = new BoundedMap<string, true>(REFUSALS_MAX);
 
   constructor(options: RpcServerOptions) {
     this.#options = options;
@@ -206,7 +217,10 @@ export class CallRunner {
     let status: Status | null = null;
     try {
       checkTrust(call.trust, isForMembers);
+      requireSupportedCaller(call.userAgent);
       const opened = new ServerContext(call, isAuthenticated ? this.#options.authenticator : null);
+      if (opened.caller !== null && call.channelId !== undefined)
+        requireSupportedLogin(call.userAgent, path, opened.caller);
       context = opened;
       call.onCancelled(() => opened.cancel());
       await handle(opened);
@@ -223,7 +237,16 @@ export class CallRunner {
     return status;
   }
 
+  /** Reports each host and reason once, since old processes keep trying. */
+  #noteRefusal(peer: string, reason: string): void {
+    const key = `${peer.slice(0, peer.lastIndexOf(":"))} ${reason}`;
+    if (this.#refusals.get(key) === true) return;
+    this.#refusals.set(key, true);
+    this.#options.onEvent?.({ kind: "peerRefused", peer, reason });
+  }
+
   #statusOf(error: unknown, path: string, call: TransportCall, isCancelled: boolean): Status {
+    if (isVersionMismatch(error)) this.#noteRefusal(call.getPeer(), error.message);
     if (error instanceof RockpoolError) return statusFor(error);
     if (error instanceof DecodeError) {
       const reason = error.message;

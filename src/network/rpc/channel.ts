@@ -29,6 +29,7 @@ import { ClientCall, type ClientCallOptions, requestFields } from "./client_call
 import type { ClientConnection } from "./client_connection.ts";
 import { openConnection } from "./client_connection.ts";
 import { asBuffer, MessagePull, MessagePush } from "./message_stream.ts";
+import { MASTER_PROBE_PATH, requireSupportedMaster } from "./peer_version.ts";
 import { type MethodShape, VIA } from "./service.ts";
 
 export type Credentials = (
@@ -64,6 +65,8 @@ export type ChannelOptions = {
   readonly messageBytesMax?: number;
   /** Has the connection. Default: the calling thread. */
   readonly thread?: ThreadSlot | undefined;
+  /** The server must be a master of a supported version. Unauthenticated calls skip that. */
+  readonly isMaster?: boolean;
 };
 
 export type CallOptions = {
@@ -136,6 +139,7 @@ type Way = {
 };
 
 type Login = Way & { readonly end: () => void };
+type Handshake = { readonly login: Login; readonly isVersionChecked: boolean };
 
 /** "host:port", as in {@link RpcChannel.address}. */
 export function authorityOf({ host, port }: Pick<ChannelOptions, "host" | "port">): string {
@@ -359,7 +363,8 @@ class Http2Channel implements RpcChannel {
   #ready({ isAuthenticated, signal }: CallOptions): Promise<Way> {
     this.#throwIfClosed();
     throwIfAborted(signal);
-    if (isAuthenticated === false || this.#options.auth.kind === "none")
+    const { auth, isMaster } = this.#options;
+    if (isAuthenticated === false || (auth.kind === "none" && isMaster !== true))
       return abortable(this.#connect(), signal);
     const nowMs = performance.now();
     if (this.#login === null) this.#login = this.#logIn();
@@ -413,7 +418,7 @@ class Http2Channel implements RpcChannel {
   }
 
   #logIn(): Promise<Login> {
-    const login = this.#connect().then(({ client }) => this.#handshake(client));
+    const login = this.#connect().then((way) => this.#admitted(way));
     login.then(
       () => {
         this.#madeLogin = login;
@@ -426,8 +431,29 @@ class Http2Channel implements RpcChannel {
     return login;
   }
 
+  /** Logs in if there are credentials. Probes a master that does not check versions. */
+  async #admitted(way: Way): Promise<Login> {
+    const { auth, isMaster } = this.#options;
+    const { login, isVersionChecked } =
+      auth.kind === "none"
+        ? { login: { ...way, end: () => {} }, isVersionChecked: false }
+        : await this.#handshake(way.client);
+    if (isMaster !== true || isVersionChecked) return login;
+    try {
+      const limit = { deadlineMs: LOGIN_TIMEOUT_MS };
+      const outcome = await this.#unaryOnce(MASTER_PROBE_PATH, Buffer.alloc(0), way, limit);
+      if (isRockpoolError(outcome, "DEADLINE_EXCEEDED"))
+        throw unreachableServer(this.address, "it does not answer");
+      requireSupportedMaster(this.address, outcome);
+      return login;
+    } catch (error) {
+      login.end();
+      throw error;
+    }
+  }
+
   /** Sends the user's name, and keeps the stream open, because the login ends with it. */
-  #handshake(client: ClientConnection): Promise<Login> {
+  #handshake(client: ClientConnection): Promise<Handshake> {
     const { auth } = this.#options;
     const user = auth.kind === "simple" ? auth.user : "";
     const actingFor = auth.kind === "simple" ? (auth.impersonate ?? "") : "";
@@ -448,9 +474,10 @@ class Http2Channel implements RpcChannel {
             clearTimeout(timer);
             const answer = encodedMessageOf(stream);
             if (answer === null) return;
-            if (shape.response.decode(answer).messageType !== SaslMessageType.SUCCESS) return end();
+            const { messageType, version } = shape.response.decode(answer);
+            if (messageType !== SaslMessageType.SUCCESS) return end();
             this.#lastChannelId = channelId;
-            resolve(login);
+            resolve({ login, isVersionChecked: version !== undefined });
           },
           onEnd: (failure) => {
             clearTimeout(timer);

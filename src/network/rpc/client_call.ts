@@ -27,6 +27,7 @@ import { REASON, reasonFromWire } from "./error_reason.ts";
 import type { CallHandler, CallStream } from "./grpc_stream.ts";
 import { Inbox } from "./inbox.ts";
 import type { MessageSink, MessageSource } from "./message_stream.ts";
+import { USER_AGENT } from "./peer_version.ts";
 import { REMEDY } from "./service.ts";
 
 export type ClientCallOptions = {
@@ -72,6 +73,7 @@ export function requestFields(fields: {
     { name: ":authority", value: authority },
     { name: "te", value: "trailers" },
     { name: "content-type", value: "application/grpc" },
+    { name: "user-agent", value: USER_AGENT },
     ...(channelId === null ? [] : [{ name: "channel-id", value: channelId }]),
   ]);
 }

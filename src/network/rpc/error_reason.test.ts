@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { ERROR_REASONS, RockpoolError } from "../../base/common/errors.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
+import { openChannel } from "./channel.ts";
 import { reasonFromWire } from "./error_reason.ts";
-import { MasterChannel } from "./master_channel.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { unary } from "./service.ts";
 
@@ -19,8 +19,8 @@ for (const transport of RPC_TRANSPORTS)
       throw new RockpoolError("INVALID_ARGUMENT", "/it is a cross mount operation", "", { reason });
     });
     server.addService({ name, isAuthenticated: true, methods: [change] });
-    const addresses = [{ host: "127.0.0.1", port: await server.listen("127.0.0.1", 0) }];
-    const channel = new MasterChannel({ addresses, auth: { kind: "none" } });
+    const port = await server.listen("127.0.0.1", 0);
+    const channel = openChannel({ host: "127.0.0.1", port, auth: { kind: "none" } });
     t.after(() => {
       channel.close();
       return server.close(0);

@@ -299,6 +299,7 @@ both("many logins share one connection, each with its own user", async () => {
       ":method": "POST",
       ":path": path,
       "content-type": "application/grpc",
+      "user-agent": "grpc-java-netty",
       ...more,
     });
   const users = [...Array(300).keys()].map((i) => `user${i}`);

@@ -75,6 +75,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
   readonly requests: MessagePull<unknown>;
   readonly out: MessagePush<unknown>;
   readonly channelId: string | undefined;
+  readonly userAgent: string | undefined;
   readonly trust: Trust;
   readonly #stream: CallStream;
   readonly #origin: Origin;
@@ -96,6 +97,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
     this.#origin = options.origin;
     this.trust = options.origin.trust;
     this.channelId = fieldOf(fields, "channel-id");
+    this.userAgent = fieldOf(fields, "user-agent");
     this.#inbox = new Inbox((bytes) => stream.consumed(bytes));
     this.requests = new MessagePull(this.#inbox, options.request);
     this.out = new MessagePush(this, options.response);

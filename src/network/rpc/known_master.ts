@@ -3,12 +3,12 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { SingleFlight } from "../../base/world/concurrency.ts";
 import { type GetRoleResponse, MasterRole } from "../proto/gen/master_role.ts";
-import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
 import type { RpcChannel } from "./channel.ts";
 import { OverdueCalls } from "./overdue_calls.ts";
+import { requireSupportedMaster } from "./peer_version.ts";
 
 /** An overdue call only causes a small question to each standby, so this can be short. */
 const OVERDUE_MS = 100;
@@ -31,7 +31,7 @@ export class KnownMaster {
   readonly #options: KnownMasterOptions;
   #requiredClusterId: string | undefined;
   #term = 0;
-  readonly #refreshing = new SingleFlight<GetRoleResponse | null | undefined>();
+  readonly #refreshing = new SingleFlight<GetRoleResponse | undefined>();
 
   constructor(options: KnownMasterOptions) {
     this.channel = options.channel;
@@ -52,42 +52,34 @@ export class KnownMaster {
 
   /**
    * Asks for its role, with one question at a time.
-   * @returns null from a master without this method; undefined without an answer
+   * @returns undefined without an answer
    */
-  refresh(): Promise<GetRoleResponse | null | undefined> {
+  refresh(): Promise<GetRoleResponse | undefined> {
     return this.#refreshing.run(() => this.#askRole(undefined).catch(() => undefined));
   }
 
   /** @throws RockpoolError unless this master leads */
   async probe(signal: AbortSignal): Promise<void> {
     const role = await this.#askRole(signal);
-    if (role === null)
-      await this.channel.unary(
-        ServiceVersionClientService.methods.getServiceVersion,
-        { serviceType: ServiceType.META_MASTER_CLIENT_SERVICE },
-        { ...PROBE, signal },
-      );
-    else if (role.isServing !== true)
+    if (role.isServing !== true)
       throw new RockpoolError("UNAVAILABLE", "This master is a standby and does not serve", "", {
         reason: "NO_LEADER",
       });
   }
 
-  /** @returns null from masters without this method: Alluxio's, and earlier releases */
-  async #askRole(signal: AbortSignal | undefined): Promise<GetRoleResponse | null> {
+  async #askRole(signal: AbortSignal | undefined): Promise<GetRoleResponse> {
     const clusterId = this.#requiredClusterId;
     const role = await this.channel
       .unary(MasterRole.methods.GetRole, {}, { ...PROBE, signal })
       .catch((error: unknown) => {
-        if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
+        requireSupportedMaster(this.channel.address, error);
         throw error;
       });
-    if (clusterId !== undefined && role?.clusterId !== clusterId)
+    if (clusterId !== undefined && role.clusterId !== clusterId)
       throw new RockpoolError(
         "UNAVAILABLE",
         `${this.channel.address} is not known to belong to this cluster`,
       );
-    if (role === null) return null;
     this.#term = role.term ?? 0;
     this.#options.onRole(role);
     return role;

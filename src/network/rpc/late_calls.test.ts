@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
-import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
+import { asMaster, openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { STATUS_CODES } from "../../base/common/errors.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { PROMPT_TRIP_MS } from "./call_runner.ts";
@@ -78,6 +78,7 @@ for (const transport of RPC_TRANSPORTS)
       });
       const { name } = FileSystemMasterClientService;
       server.addService({ name, isAuthenticated: true, methods: [change] });
+      asMaster(server);
       const proxy = await stallingProxy(await server.listen("127.0.0.1", 0), markOf(part));
       const addresses = [{ host: "127.0.0.1", port: proxy.port }];
       const channel = new MasterChannel({ addresses, auth: { kind: "none" } });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import { TcpProxy } from "../../../test/fakes/proxy.ts";
 import { GrpcServer } from "../../../test/rpc/grpc_server.ts";
+import { asMaster } from "../../../test/rpc/open_server.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { MASTER_CALLS_MAX } from "../../base/common/limits.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
@@ -30,10 +31,13 @@ afterEach(async () => {
 class FakeMaster {
   isLeading: boolean;
   port = 0;
-  probes = 0;
-  /** Null for a master of an earlier release, which tells no role. */
-  role: { term: number; clusterId: string; ports: readonly number[] } | null = null;
+  role: { term: number; clusterId: string; ports: readonly number[] } = {
+    term: 0,
+    clusterId: "",
+    ports: [],
+  };
   roleQuestions = 0;
+  roleAnswer: Promise<void> | null = null;
   calls: string[] = [];
   streamsStarted = 0;
   /** Calls about "/held" that wait for their answer. */
@@ -55,9 +59,9 @@ class FakeMaster {
       name: MasterRole.name,
       isAuthenticated: false,
       methods: [
-        unary(MasterRole.methods.GetRole, () => {
+        unary(MasterRole.methods.GetRole, async () => {
           this.roleQuestions++;
-          if (this.role === null) throw new RockpoolError("UNIMPLEMENTED", "no such method");
+          await this.roleAnswer;
           const { term, clusterId, ports } = this.role;
           const masters = ports.map((port) => ({
             host: "127.0.0.1",
@@ -68,12 +72,12 @@ class FakeMaster {
         }),
       ],
     });
+    asMaster(this.#server);
     this.#server.addService({
       name: ServiceVersionClientService.name,
       isAuthenticated: false,
       methods: [
         unary(ServiceVersionClientService.methods.getServiceVersion, () => {
-          this.probes++;
           refuse();
           return { version: 2 };
         }),
@@ -163,7 +167,7 @@ test("calls go to the leader, which is asked for once", async () => {
     masters.map(({ calls }) => calls.length),
     [0, 0, 21],
   );
-  assert.equal(masters[2]?.probes, 1);
+  assert.equal(masters[2]?.roleQuestions, 1);
   assert.equal(channel.leaderAddress(), `127.0.0.1:${masters[2]?.port}`);
 });
 
@@ -199,10 +203,10 @@ test("a call whose leader died is sent to the next one without a pause", async (
   assert.equal((await channel.unary(fs.Exists, { path: "/b" })).exists, true);
 });
 
-test("a single master is called without being asked whether it leads", async () => {
-  const masters = await cluster(true);
-  await channelTo(masters).unary(fs.Exists, { path: "/" });
-  assert.equal(masters[0]?.probes, 0);
+test("a single master is called without waiting to hear that it leads", async () => {
+  const [master] = (await cluster(true)) as [FakeMaster];
+  master.roleAnswer = new Promise(() => {});
+  assert.equal((await channelTo([master]).unary(fs.Exists, { path: "/" })).exists, true);
 });
 
 test("answers are not retried", async () => {

@@ -108,7 +108,7 @@ export class MasterChannel {
     // Every call that waits for a retry adds a listener.
     setMaxListeners(0, this.#closed.signal);
     const { auth, keepalive = KEEPALIVE } = options;
-    this.#open = (address) => openChannel({ ...address, auth, keepalive });
+    this.#open = (address) => openChannel({ ...address, auth, keepalive, isMaster: true });
     this.#inquire = options.inquire ?? null;
     this.#finder = new PrimaryFinder({
       addresses: [],
@@ -242,7 +242,7 @@ export class MasterChannel {
 
   async #askForMembers(): Promise<void> {
     const role = await this.#masterAt(this.#informant).refresh();
-    if (role === null || role?.isServing === true) return;
+    if (role?.isServing === true) return;
     for (const master of this.#masters) void master.refresh();
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
+import { asMaster, openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { MasterChannel } from "./master_channel.ts";
 import { trustingAuthenticator } from "./sasl.ts";
@@ -18,6 +18,7 @@ for (const transport of RPC_TRANSPORTS)
       seen.push(presence);
       return {};
     });
+    asMaster(server);
     server.addService({ name, isAuthenticated: true, methods: [change] });
     const addresses = [{ host: "127.0.0.1", port: await server.listen("127.0.0.1", 0) }];
     const connect = () => new MasterChannel({ addresses, auth: { kind: "none" } });

@@ -11,6 +11,7 @@
 
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { deferred, orTimeout, sleepUnlessAborted } from "../../base/world/waiting.ts";
+import { isVersionMismatch } from "./peer_version.ts";
 
 export type PrimaryFinderOptions = {
   /** "host:port" of every initially known master. */
@@ -100,7 +101,7 @@ export class PrimaryFinder {
   /**
    * @returns the index of the leader
    * @throws RockpoolError UNAVAILABLE when none was found within the budget; CANCELLED by the
-   * signal or `close`; UNAUTHENTICATED when no master takes questions of this client
+   * signal or `close`; UNAUTHENTICATED or FAILED_PRECONDITION when no master takes questions of this client
    */
   async find(budgetMs: number, signal?: AbortSignal): Promise<number> {
     if (this.#isClosed) throw closedError();
@@ -151,7 +152,8 @@ export class PrimaryFinder {
   /** Ends the search when all masters refuse this client, since waiting does not change that. */
   #note(index: number, search: Search, error: unknown): void {
     search.lastError = error;
-    if (!isRockpoolError(error, "UNAUTHENTICATED")) search.refusedBy.delete(index);
+    const isRefusal = isRockpoolError(error, "UNAUTHENTICATED") || isVersionMismatch(error);
+    if (!isRefusal) search.refusedBy.delete(index);
     else if (search.refusedBy.add(index).size === this.#addresses.length) {
       search.fail(error);
       this.#end(search);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
+import { asMaster, openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
@@ -18,6 +18,7 @@ for (const transport of RPC_TRANSPORTS)
       const cause = path === "/own" ? null : new StoreError("FAILED_PRECONDITION", "", "", false);
       throw new RockpoolError("FAILED_PRECONDITION", path, `Restore ${path}`, { cause });
     });
+    asMaster(server);
     server.addService({ name, isAuthenticated: true, methods: [change] });
     const addresses = [{ host: "127.0.0.1", port: await server.listen("127.0.0.1", 0) }];
     const channel = new MasterChannel({ addresses, auth: { kind: "none" } });

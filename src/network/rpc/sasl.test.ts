@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
+import { VERSION } from "../../base/common/version.ts";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
@@ -101,7 +102,7 @@ test("a login is known before SUCCESS, which has no message, and ends with its s
   const sasl = authentication();
   const client = login(sasl);
   await client.say({});
-  assert.deepEqual(client.sent, [{ messageType: SaslMessageType.SUCCESS }]);
+  assert.deepEqual(client.sent, [{ messageType: SaslMessageType.SUCCESS, version: VERSION }]);
   const { presence, ...names } = sasl.callerOf("id-1");
   assert.deepEqual(names, { user: "alice", connectionUser: "alice" });
   assert.equal(presence?.leftMs, null);

@@ -15,6 +15,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { VERSION } from "../../base/common/version.ts";
 import { loginTokenHash } from "../../base/world/login_token.ts";
 import { deferred, onAbort } from "../../base/world/waiting.ts";
 import {
@@ -230,7 +231,7 @@ export class SaslAuthentication implements Authenticator {
         this.#logins.get(id)?.end.abort();
         this.#logins.set(id, login);
         this.#sweep();
-        out.send({ messageType: SaslMessageType.SUCCESS });
+        out.send({ messageType: SaslMessageType.SUCCESS, version: VERSION });
       }
     } finally {
       clearTimeout(timeout);

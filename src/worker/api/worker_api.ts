@@ -153,6 +153,10 @@ export type MasterEvent =
   /** The progress of a drain, and what it has left, as sentences for users. */
   | { readonly kind: "draining" | "drainIncomplete"; readonly text: string }
   | { readonly kind: "masterLost"; readonly address: string; readonly reason: string }
+  /** This worker or the master is too old for the other. */
+  | { readonly kind: "masterVersionMismatch"; readonly address: string; readonly reason: string }
+  /** That holds for all masters, so the worker must end. */
+  | { readonly kind: "noUsableMaster"; readonly reason: string }
   /** The blocks are of another cluster than this master. They are kept, and nobody gets them. */
   | {
       readonly kind: "masterOfOtherCluster";

@@ -20,6 +20,7 @@ import { CommandType } from "../../network/proto/gen/common.ts";
 import { WorkerFarewell } from "../../network/proto/gen/rockpool_internal.ts";
 import type { WorkerConditionInit } from "../../network/proto/gen/worker_condition.ts";
 import type { RpcChannel } from "../../network/rpc/channel.ts";
+import { isVersionMismatch } from "../../network/rpc/peer_version.ts";
 import type { UsageMeter } from "../api/usage_meter.ts";
 import type { BlockChange, MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -101,6 +102,7 @@ export class MasterLink {
   #state: MasterState = "connecting";
   #workerId: bigint | null = null;
   #mustRegister = true;
+  #versionMismatch: string | null = null;
   #hasSnapshot = false;
   /** Unsent changes. A block is in at most one of the two sets. */
   #added = new Set<BlockId>();
@@ -149,6 +151,11 @@ export class MasterLink {
 
   get state(): MasterState {
     return this.#state;
+  }
+
+  /** The message of the last exchange, if that failed because one side is too old. */
+  get versionMismatch(): string | null {
+    return this.#versionMismatch;
   }
 
   /** The id that the master gave this worker; null before that. */
@@ -249,8 +256,10 @@ export class MasterLink {
       try {
         await this.#exchange();
         failures = 0;
+        this.#versionMismatch = null;
       } catch (error) {
         if (!isRockpoolError(error)) throw error;
+        this.#noteMismatch(isVersionMismatch(error) ? error.message : null);
         if (error.status === "NOT_FOUND" || error.status === "FAILED_PRECONDITION")
           this.#mustRegister = true; // Alluxio's statuses for a worker that the master does not know.
         if (!this.#isStopped) this.#lose(error.message);
@@ -306,6 +315,12 @@ export class MasterLink {
     const ended = this.#waiters.filter((waiter) => waiter.turn <= turn);
     this.#waiters = this.#waiters.filter((waiter) => waiter.turn > turn);
     for (const { resolve } of ended) resolve();
+  }
+
+  #noteMismatch(reason: string | null): void {
+    if (reason !== null && reason !== this.#versionMismatch)
+      this.#onEvent({ kind: "masterVersionMismatch", address: this.address, reason });
+    this.#versionMismatch = reason;
   }
 
   #lose(reason: string): void {

@@ -138,6 +138,7 @@ export class MasterSync {
   async #run(): Promise<void> {
     while (!this.#isStopped) {
       this.#watch();
+      this.#requireUsableMaster();
       this.#dropThoseGone();
       try {
         const askedMs = this.#world.clock.monotonicMs();
@@ -149,6 +150,13 @@ export class MasterSync {
       }
       await this.#pauses.wait(this.#options.pinIntervalMs);
     }
+  }
+
+  /** While any master may still serve this worker, the others may be waiting for their upgrade. */
+  #requireUsableMaster(): void {
+    const reasons = [...this.#links.values()].map(({ versionMismatch }) => versionMismatch);
+    const [reason] = reasons;
+    if (reason && !reasons.includes(null)) this.#onEvent({ kind: "noUsableMaster", reason });
   }
 
   #watch(): void {
