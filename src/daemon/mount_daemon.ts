@@ -173,16 +173,20 @@ class MountDaemon implements Daemon {
   async start() {
     const recovery = this.#recovery;
     if (recovery !== null) process.on(HANDOVER_SIGNAL, () => void this.#handOver(recovery));
-    const saved = recovery?.savedState() ?? null; // a state that is refused must stay as it is
+    let isRead = false;
     try {
+      const saved = recovery?.savedState() ?? null;
+      isRead = true;
       recovery?.begin(fileURLToPath(new URL("main.js", this.#context.scriptFolder)));
       this.#started = this.#serve(saved);
       await this.#started;
       void this.#serveMetrics();
       return { path: this.#path, folder: this.#folder };
     } catch (error) {
-      // While a keeper holds the mount, a later process may succeed.
-      if (recovery?.folder.running("keeper") === null) {
+      // Another version may resume from a refused state. While a keeper holds the mount, a later
+      // process may succeed.
+      const isRefused = !isRead && error instanceof RockpoolError;
+      if (!isRefused && recovery?.folder.running("keeper") === null) {
         recovery.disable();
         recovery.folder.remove();
       }
