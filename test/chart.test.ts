@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cp, mkdtemp, rm } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { devNull, tmpdir } from "node:os";
@@ -73,21 +73,32 @@ async function installed(
 }
 
 describe("the Helm chart", { skip }, () => {
-  // 28799a2 and a99835b have the values of 1cb65bf.
-  for (const release of ["46ce0a8", "14cedc8", "1cb65bf"])
-    test(`--reuse-values of ${release} gives the same objects as a new installation`, async (t) => {
-      const chart = await mkdtemp(join(tmpdir(), "rockpool-chart-"));
-      t.after(() => rm(chart, { recursive: true }));
-      await cp(CHART, chart, { recursive: true });
-      await cp(`test/fixtures/chart/values-${release}.yaml`, join(chart, "values.yaml"));
-      for (const values of [
-        {},
-        { workers: { dataMemory: "2Gi" } },
-        { csi: { enabled: true } },
-        { s3: { enabled: true, keysSecretName: "keys" } },
-      ])
-        assert.equal(await renderAt(chart, values), await render(values));
-    });
+  /** This chart with other default values, as `--reuse-values` renders it. */
+  async function reusing(t: TestContext, change: (values: string) => string): Promise<string> {
+    const chart = await mkdtemp(join(tmpdir(), "rockpool-chart-"));
+    t.after(() => rm(chart, { recursive: true }));
+    await cp(CHART, chart, { recursive: true });
+    const path = join(chart, "values.yaml");
+    await writeFile(path, change(await readFile(path, "utf8")));
+    return chart;
+  }
+
+  test("--reuse-values of the last release gives the same objects as a new installation", async (t) => {
+    const values = await readFile("test/fixtures/chart/values-3efe416.yaml", "utf8");
+    const chart = await reusing(t, () => values);
+    for (const values of [
+      {},
+      { workers: { dataMemory: "2Gi" } },
+      { csi: { enabled: true } },
+      { s3: { enabled: true, keysSecretName: "keys" } },
+    ])
+      assert.equal(await renderAt(chart, values), await render(values));
+  });
+
+  test("--reuse-values of a chart whose values have no version is refused", async (t) => {
+    const chart = await reusing(t, (values) => values.replace(/^valuesVersion.*/m, ""));
+    await assert.rejects(renderAt(chart, {}), /--reset-then-reuse-values/);
+  });
 
   test("a folder as under store needs a volume", async () => {
     const underStore = "/srv/under";
@@ -137,7 +148,10 @@ describe("the Helm chart", { skip }, () => {
       return [budget, /requests:.*?memory: (\w+)/s.exec(worker)?.[1]].join(" ");
     };
     assert.equal(await sizes({}), `1024 ${256 + 16 * 16 + 1024}Mi`);
-    assert.equal(await sizes({ workers: { readerProcesses: 0 } }), `1024 ${256 + 1024}Mi`);
+    assert.equal(
+      await sizes({ properties: { "rockpool.data.threads": 0 } }),
+      `1024 ${256 + 1024}Mi`,
+    );
     const properties = { "rockpool.data.memory": "128MB" };
     assert.equal(await sizes({ properties }), `128 ${256 + 4 * 16 + 128}Mi`);
     const gibibyte = { "rockpool.data.memory": "1GiB" };
@@ -154,9 +168,9 @@ describe("the Helm chart", { skip }, () => {
     assert.match(driver, new RegExp(`"memory":"${128 + 2 * (256 + 16 * 16 + 512)}Mi"`));
   });
 
-  test("no reader processes mean no data threads, and by default the node decides", async () => {
-    assert.match(await render({ workers: { readerProcesses: 0 } }), /reader.processes=0\n/);
-    assert.doesNotMatch(await render({}), /reader.processes/);
+  test("the node decides on data threads, and a removed value is refused", async () => {
+    assert.doesNotMatch(await render({}), /data\.threads/);
+    await assert.rejects(render({ workers: { readerProcesses: 0 } }), /readerProcesses/);
   });
 
   test("a cache in RAM is requested once, and must fit into the limit", async () => {

@@ -5,6 +5,7 @@
  */
 import { RockpoolError } from "../base/common/errors.ts";
 import { WRITE_TYPES } from "./file_status.ts";
+import type { ConnectOptions, CreateFileOptions } from "./options.ts";
 
 /** Names of options that are true or false. */
 const FLAG = /^(is[A-Z]\w*|allowExists|mayOverflow|persists|replaces[A-Z]\w*|unmounts)$/;
@@ -60,4 +61,63 @@ export function checked<T extends object>(options: T, mistakenNames = MISTAKEN_F
 /** @throws RockpoolError INVALID_ARGUMENT */
 export function checkedRange<T extends object>(range: T): T {
   return checked(range, MISTAKEN_BOUNDS);
+}
+
+const CREATE_FLAGS = {
+  isOverwrite: true,
+  isRecursive: true,
+  isRewrite: true,
+  isStaged: true,
+  mayOverflow: true,
+} satisfies Partial<Record<keyof CreateFileOptions, true>>;
+
+/**
+ * Also refuses a flag that files do not have, since it may ask for a protection.
+ * @throws RockpoolError INVALID_ARGUMENT
+ */
+export function checkedCreate(options: CreateFileOptions): CreateFileOptions {
+  for (const [name, value] of Object.entries(checked(options)))
+    if (value && FLAG.test(name) && !(name in CREATE_FLAGS))
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `Unknown option ${name} of a new file`,
+        `Its flags are ${Object.keys(CREATE_FLAGS).join(", ")}. Ask for encryption with the option encryption`,
+      );
+  return options;
+}
+
+const CONNECT_NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
+  authentication: true,
+  blockSizeBytes: true,
+  callTimeoutMs: true,
+  clusterDefaults: true,
+  comparesWithStore: true,
+  defaults: true,
+  groups: true,
+  hostName: true,
+  impersonate: true,
+  instanceId: true,
+  localBlocks: true,
+  masters: true,
+  onRetry: true,
+  property: true,
+  readType: true,
+  replayMemory: true,
+  timeouts: true,
+  tls: true,
+  token: true,
+  umask: true,
+  user: true,
+  via: true,
+  writeType: true,
+};
+
+/** Also warns of unknown names. @throws RockpoolError INVALID_ARGUMENT */
+export function checkedConnect(options: ConnectOptions): ConnectOptions {
+  for (const [name, value] of Object.entries(checked(options)))
+    if (value !== undefined && !(name in CONNECT_NAMES))
+      process.emitWarning(`Unknown option ${name} of FileSystem.connect has no effect`, {
+        code: "ROCKPOOL_UNKNOWN_OPTION",
+      });
+  return options;
 }

@@ -30,8 +30,8 @@ export const DEFAULT_TIMEOUTS: Timeouts = {
   settleMs: 5000,
 };
 
-export function timeoutsOf(given: Pick<ConnectOptions, "timeouts" | "patience">): Timeouts {
-  return { ...DEFAULT_TIMEOUTS, ...given.patience, ...given.timeouts };
+export function timeoutsOf(given: Pick<ConnectOptions, "timeouts">): Timeouts {
+  return { ...DEFAULT_TIMEOUTS, ...given.timeouts };
 }
 
 export type ClientContext = {

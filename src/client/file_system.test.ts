@@ -8,7 +8,6 @@ import { setTimeout } from "node:timers/promises";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
 import { isRockpoolError, RockpoolError } from "../base/common/errors.ts";
 import { READS_MAX, SMALL_FILES_MAX } from "../base/common/limits.ts";
-import { DEFAULT_TIMEOUTS, timeoutsOf } from "./context.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
 import type { FileOutStream } from "./write/file_out_stream.ts";
 
@@ -258,9 +257,19 @@ test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the mess
   }
 });
 
-test("timeouts are also taken under their former name", () => {
-  const given = { patience: { commitMs: 1, settleMs: 2 }, timeouts: { settleMs: 3 } };
-  assert.deepEqual(timeoutsOf(given), { ...DEFAULT_TIMEOUTS, commitMs: 1, settleMs: 3 });
+test("an unknown flag of a new file is refused, and an unknown option of a client is named", async (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  const { cluster, files } = await setUp({}, { hostName: "w1", ...{ timeLimits: {} } });
+  assert.match(
+    String(mock.calls.map((call) => call.arguments[0])),
+    /^Unknown option timeLimits[^,]*$/,
+  );
+  for (const name of ["isEncrypted", "replacesAtEnd"]) {
+    const refusal = { status: "INVALID_ARGUMENT", message: `Unknown option ${name} of a new file` };
+    await assert.rejects(files.writeFile("/f", "x", { isOverwrite: true, [name]: true }), refusal);
+    assert.equal(cluster.files.has("/f"), false);
+  }
+  await files.writeFile("/f", "x", { isOverwrite: true, ...{ isEncrypted: false, label: "mine" } });
 });
 
 test("a persisted file that is gone from the under store fails soon, and the message says so", async () => {

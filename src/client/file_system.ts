@@ -16,7 +16,6 @@
 
 import { hostname, userInfo } from "node:os";
 import type { Readable } from "node:stream";
-import { SSE_S3 } from "../base/common/encryption.ts";
 import { ignoring, isRockpoolError, RockpoolError } from "../base/common/errors.ts";
 import type { WorkerNetAddress } from "../base/common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../base/common/limits.ts";
@@ -34,7 +33,7 @@ import { LoadJobs } from "./admin/load_jobs.ts";
 import { LoginTokens } from "./admin/login_tokens.ts";
 import { Quotas } from "./admin/quotas.ts";
 import { BUILT_IN, type Defaults } from "./built_in.ts";
-import { checked } from "./checked_options.ts";
+import { checked, checkedConnect, checkedCreate } from "./checked_options.ts";
 import { ClusterDefaults } from "./cluster_defaults.ts";
 import { connectMasters, connectWorkers, proofOf } from "./connection/connections.ts";
 import { mastersOf, type ZooKeeperAsker } from "./connection/find_masters.ts";
@@ -179,7 +178,7 @@ export class FileSystem {
   ): Promise<FileSystem> {
     // Inside a promise, so that an invalid option rejects like any other error.
     return Promise.resolve().then(() => {
-      const user = checked(options).user ?? userInfo().username;
+      const user = checkedConnect(options).user ?? userInfo().username;
       const auth: Credentials =
         options.authentication === "NOSASL"
           ? { kind: "none", tls: options.tls }
@@ -332,7 +331,7 @@ export class FileSystem {
    * is unknown whether the file was created; ABORTED when others removed it before the answer
    */
   async createFile(path: string, options: CreateFileOptions = {}): Promise<FileOutStream> {
-    const signal = signalOf(checked(options));
+    const signal = signalOf(checkedCreate(options));
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = writeTypeWith(options.encryption, options.writeType ?? defaults.writeType);
@@ -342,14 +341,12 @@ export class FileSystem {
       persistWaitMs,
       mayOverflow,
       replicationDurable,
-      encryption: options.encryption ?? (options.isEncrypted ? SSE_S3 : undefined),
+      encryption: options.encryption,
       signal,
     };
     const target = parsePath(path);
     const { isRewrite = false, isOverwrite = isRewrite } = options;
-    const isStaged = Boolean(
-      options.isStaged || isRewrite || (isOverwrite && options.replacesAtEnd),
-    );
+    const isStaged = Boolean(options.isStaged || isRewrite);
     const blockSizeBytes = options.blockSizeBytes ?? defaults.blockSizeBytes;
     const wanted = {
       isReplayable: (options.replay?.lengthBytes ?? Infinity) < blockSizeBytes,

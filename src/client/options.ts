@@ -81,8 +81,6 @@ export type ConnectOptions = {
   /** This host's name as workers know it. Local workers are preferred. */
   readonly hostName?: string;
   readonly timeouts?: Partial<Timeouts>;
-  /** @deprecated The former name of `timeouts`. */
-  readonly patience?: Partial<Timeouts>;
   /**
    * For a program with a budget of its own: limits what writes keep beyond 4 MiB each, to send it
    * again if their worker is lost.
@@ -156,8 +154,6 @@ export type CreateFileOptions = CallOptions & {
    * listed before its end, and after NOT_FOUND the caller writes it again, without this option.
    */
   readonly replay?: { readonly lengthBytes: number; readonly onLazy: () => void };
-  /** With `isOverwrite`: the same as `isStaged`. */
-  readonly replacesAtEnd?: boolean;
   readonly mode?: number;
   readonly blockSizeBytes?: number;
   readonly writeType?: WriteType;
@@ -180,9 +176,10 @@ export type CreateFileOptions = CallOptions & {
    * waiting for room. Default: `alluxio.user.file.ufs.tier.enabled`, false.
    */
   readonly mayOverflow?: boolean;
-  /** Asks an S3 store to encrypt a write-through file. See the stream's `encryption`. */
-  readonly isEncrypted?: boolean;
-  /** The same with an algorithm and a key. Turns ASYNC_THROUGH into CACHE_THROUGH. */
+  /**
+   * Asks an S3 store to encrypt the file; see the stream's `encryption`. Turns ASYNC_THROUGH into
+   * CACHE_THROUGH.
+   */
   readonly encryption?: ServerEncryption | undefined;
   readonly xattr?: Xattr;
 };

@@ -251,10 +251,7 @@ class MountDaemon implements Daemon {
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       streams: configuration.get(MountKeys.streams),
-      followsRewrites: configuration.get(MountKeys.followsRewrites),
-      retainsWriteThrough: configuration.get(MountKeys.retainsWriteThrough),
       memoryBytes: dataPlane().pool.capacityBytes,
-      inheritsHeaders: configuration.get(MountKeys.inheritsHeaders),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
         label: `${hostname()}:${this.#folder}`,

@@ -105,8 +105,6 @@ export async function startS3(
     checksPermissions:
       configuration.get(CommonKeys.permissionEnabled) &&
       configuration.get(CommonKeys.authenticationType) !== "NOSASL",
-    isStrict: configuration.get(S3Keys.s3StrictProtections),
-    skipsClosed: configuration.get(CommonKeys.skipsClosed),
     rules: () => ({ region, keyOf: (id) => keys().get(id) ?? null }),
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
     hashLarge: hashOnThread,

@@ -92,8 +92,7 @@ function defaultBudgetOf(kind: string, threadCount: number, host: Host): number 
 
 export function sizeOf(kind: string, configuration: Configuration, host = thisHost()): PlaneSize {
   const givenBytes = configuration.get(CommonKeys.bufferMemory);
-  const readerCount = kind === "worker" ? configuration.get(WorkerKeys.readerProcesses) : null;
-  const givenCount = configuration.get(CommonKeys.dataThreads) ?? readerCount;
+  const givenCount = configuration.get(CommonKeys.dataThreads);
   const threadCount = DATA_DAEMONS.includes(kind)
     ? (givenCount ?? defaultThreadCount(host, givenBytes ?? Infinity))
     : 0;

@@ -1,6 +1,5 @@
 /**
- * Alluxio 2.9.4's own client, unmodified, mounts a folder, works below it, and unmounts it. The
- * servers have `rockpool.rpc.server=grpc-js`, which is accepted without effect.
+ * Alluxio 2.9.4's own client, unmodified, mounts a folder, works below it, and unmounts it.
  * @module
  */
 import assert from "node:assert/strict";
@@ -24,8 +23,7 @@ describe("mounts by Alluxio's client", { skip: java.kind === "missing" }, () => 
   let other = "";
   before(async () => {
     assert.ok(java.kind === "ready");
-    const definitions = ["rockpool.rpc.server=grpc-js"];
-    cluster = await LocalCluster.start({ masters: 3, workers: 1, definitions });
+    cluster = await LocalCluster.start({ masters: 3, workers: 1 });
     other = join(cluster.dir, "other");
     mkdirSync(other);
     writeFileSync(join(other, "found"), "was there");

@@ -17,7 +17,7 @@ test("the reason of a failed read names a path with a percent sign", { skip }, a
   const cluster = await LocalCluster.start({
     masters: 1,
     workers: 1,
-    definitions: ["rockpool.worker.reader.processes=2"],
+    definitions: ["rockpool.data.threads=2"],
   });
   const hadoop = new HadoopShell(java.classpath);
   t.after(async () => {

@@ -42,7 +42,7 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
       workers: 1,
       definitions: [
         "alluxio.network.tls.enabled=true",
-        "rockpool.worker.reader.processes=2",
+        "rockpool.data.threads=2",
         "alluxio.security.authentication.type=CUSTOM",
         `rockpool.security.dir=${own}`,
       ],

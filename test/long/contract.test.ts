@@ -76,7 +76,7 @@ test("real processes keep the contract", async (t) => {
   const cluster = await LocalCluster.start({
     masters: 1,
     workers: 1,
-    definitions: ["rockpool.worker.reader.processes=2"],
+    definitions: ["rockpool.data.threads=2"],
   });
   t.after(() => cluster.stop());
   const proxy = await S3Proxy.start(cluster);

@@ -13,13 +13,12 @@ import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
 const MIB = 1024 * 1024;
-const SKIPS = "rockpool.listing.skip.closed=true";
 let cluster: LocalCluster;
 let files: FileSystem;
 let proxy: S3Proxy;
 
 before(async () => {
-  const definitions = [SKIPS, "alluxio.user.block.size.bytes.default=1MB"];
+  const definitions = ["alluxio.user.block.size.bytes.default=1MB"];
   cluster = await LocalCluster.start({
     masters: 1,
     workers: 1,
@@ -27,7 +26,7 @@ before(async () => {
     definitions,
   });
   files = await FileSystem.connect({ masters: cluster.masters });
-  proxy = await S3Proxy.start(cluster, SKIPS, "rockpool.s3.anonymous.user=ann");
+  proxy = await S3Proxy.start(cluster, "rockpool.s3.anonymous.user=ann");
 });
 after(async () => {
   await files?.close();
@@ -82,12 +81,4 @@ test("an upload with encryption and metadata succeeds, and so does the unmount o
   await cluster.until("the proxy warns", () => /s3HeaderIgnored bucket=box/.test(proxy.log));
   assert.equal((await s3.send(new ListObjectsV2Command({ Bucket: "box" }))).KeyCount, 1);
   assert.match((await fs("unmount", "/box")).stderr, /Discarded the S3 metadata of \/box\/a/);
-});
-
-test("with the setting, listings skip closed directories", async () => {
-  for (const name of ["closed", "open"]) await files.writeFile(`/tree/${name}/f`, "x");
-  await files.setAttribute("/tree/closed", { mode: 0o700 });
-  const { stdout } = await fs("ls", "-R", "-Dalluxio.security.login.username=ann", "/tree");
-  for (const text of [stdout, await (await fetch(`${proxy.endpoint}/tree?list-type=2`)).text()])
-    assert.deepEqual(text.match(/\w+\/f\b/g), ["open/f"]);
 });

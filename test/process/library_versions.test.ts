@@ -1,5 +1,5 @@
 /**
- * Versions of a file in the TypeScript client: with `replacesAtEnd` a write that fails leaves the
+ * Versions of a file in the TypeScript client: with `isStaged` a write that fails leaves the
  * old one, and readers never mix two.
  * @module
  */
@@ -43,7 +43,7 @@ describe("versions of a file in the TypeScript client", () => {
   for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
     test(`a file of ${writeType} outlasts writes that fail, and is replaced by one that works`, async () => {
       const [folder, path] = [`/${writeType}`, `/${writeType}/f`];
-      const how = { writeType, isOverwrite: true, replacesAtEnd: true };
+      const how = { writeType, isOverwrite: true, isStaged: true };
       await files.writeFile(path, "old", { writeType, persistWaitMs: -1 });
       await assert.rejects(files.writeFile(path, undefined as never, how), {
         status: "INVALID_ARGUMENT",
@@ -75,7 +75,7 @@ describe("versions of a file in the TypeScript client", () => {
       const out = await files.createFile(path, {
         writeType,
         isOverwrite: true,
-        replacesAtEnd: true,
+        isStaged: true,
       });
       await files.delete(path);
       await files.createDirectory(path, { writeType });
@@ -100,7 +100,7 @@ describe("versions of a file in the TypeScript client", () => {
       const out = await files.createFile(path, {
         writeType,
         isOverwrite: true,
-        replacesAtEnd: true,
+        isStaged: true,
       });
       await closed(out.destroy());
       assert.equal(readFileSync(stored(path), "utf8"), "old");
@@ -119,7 +119,7 @@ describe("versions of a file in the TypeScript client", () => {
     test(`a new version of ${writeType} whose directory is renamed takes the named path`, async () => {
       const [folder, moved] = [`/before-${writeType}`, `/after-${writeType}`];
       await files.writeFile(`${folder}/f`, "old", { writeType: "CACHE_THROUGH" });
-      const how = { writeType, isOverwrite: true, replacesAtEnd: true };
+      const how = { writeType, isOverwrite: true, isStaged: true };
       const out = await files.createFile(`${folder}/f`, how);
       await files.rename(folder, moved);
       await files.writeFile(`${folder}/f`, "other", { writeType: "CACHE_THROUGH" });
@@ -144,7 +144,7 @@ describe("versions of a file in the TypeScript client", () => {
         return createFile.apply(this, given);
       },
     );
-    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, isStaged: true } as const;
     const out = await files.createFile(path, how);
     await closed(out.destroy());
     assert.deepEqual([await names("/arrives"), await read(path)], [["f"], "old"]);
@@ -153,7 +153,7 @@ describe("versions of a file in the TypeScript client", () => {
   test("a persisted file can be read while a version of ASYNC_THROUGH is written", async () => {
     const path = "/persisted/f";
     await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
-    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, isStaged: true } as const;
     const left = await files.createFile(path, how);
     left.on("error", () => undefined); // it is removed
     assert.equal(await read(path), "old");
@@ -168,7 +168,7 @@ describe("versions of a file in the TypeScript client", () => {
   test("the store keeps its version while the new one waits for a rename", async () => {
     const path = "/waits/f";
     await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
-    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, isStaged: true } as const;
     await files.writeFile(path, "new", { ...how, persistWaitMs: -1 });
     assert.deepEqual([await read(path), readFileSync(stored(path), "utf8")], ["new", "old"]);
   });
@@ -185,7 +185,7 @@ describe("versions of a file in the TypeScript client", () => {
         throw new RockpoolError("UNAVAILABLE", "The connection broke");
       },
     );
-    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, isStaged: true } as const;
     const out = await files.createFile(path, how);
     await closed(out.end("new"));
     assert.equal(out.fate, "complete");
@@ -193,10 +193,10 @@ describe("versions of a file in the TypeScript client", () => {
 
   test("a reader of a file that is only cached learns that it was replaced", async () => {
     const how = { writeType: "MUST_CACHE", isOverwrite: true } as const;
-    for (const replacesAtEnd of [false, true]) {
+    for (const isStaged of [false, true]) {
       await files.writeFile("/cached", LONG, how);
       const opened = await files.openFile("/cached");
-      await files.writeFile("/cached", "new", { ...how, replacesAtEnd });
+      await files.writeFile("/cached", "new", { ...how, isStaged });
       let failure: unknown;
       await cluster.until("its blocks are gone", async () => {
         failure = await opened.readAt(0, 1).then(

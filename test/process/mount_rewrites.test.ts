@@ -110,11 +110,4 @@ describe("rewrites on a mount", { skip: reasonNotToMount() }, () => {
       assert.ok(bytes.equals(await readFile(ufsPath)));
     }
   });
-
-  test("with follow_rewrites, a rewritten log can be followed", async () => {
-    await mounted.unmount(0);
-    await mounted.mount(0, "-o", "follow_rewrites");
-    await (await open(at("/report"), "w")).write("line");
-    await shows("/report", "line");
-  });
 });

@@ -131,7 +131,7 @@ describe("clients that overwrite one path", () => {
     const client = await FileSystem.connect({ masters: cluster.masters });
     try {
       for (const text of ["old", "new"])
-        await client.writeFile("/durable", text, { isOverwrite: true, replacesAtEnd: true });
+        await client.writeFile("/durable", text, { isOverwrite: true, isStaged: true });
       assert.equal(readFileSync(join(cluster.dir, "underFSStorage/durable"), "utf8"), "new");
       assert.equal((await client.getStatus("/durable")).inAlluxioPercentage, 0);
     } finally {

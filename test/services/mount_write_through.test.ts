@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { after, before, describe, test } from "node:test";
 import { useMount } from "../process/mounted_cluster.ts";
 import { reasonNotToMount } from "../process/this_host.ts";
@@ -38,11 +38,6 @@ describe("a write-through on a mount", { skip }, () => {
   });
   after(() => minio?.stop());
 
-  async function mountWith(definition: string): Promise<void> {
-    await mounted.unmount(0);
-    await mounted.mount(0, `-D${definition}`);
-  }
-
   async function write(name: string, header = ""): Promise<void> {
     const file = await mounted.open(mounted.at(`/b/${name}`), "w");
     await file.writeFile(bytes);
@@ -66,30 +61,21 @@ describe("a write-through on a mount", { skip }, () => {
     }
   });
 
-  test("without a replica, going back fails and keeps the old version", async () => {
-    await mountWith("rockpool.mount.write.through.replica.enabled=false");
-    await write("direct");
-    await assertStored("direct");
-    await assert.rejects(write("direct", "RIFF"), { code: "EIO" });
-    await assertStored("direct");
-    await mounted.cluster.until("the log has the cause", () =>
-      mounted.log().includes("no worker has kept them"),
-    );
-  });
-
-  for (const keeps of [true, false])
-    test(`a rewrite with keep.headers=${keeps}`, async () => {
-      const object = { Bucket, Key: `${keeps}/page.css` };
-      const Metadata = { team: "web", sha256: "old", "x-amz-key-v2": "old" };
-      const headers = { ContentType: "a/b", ContentEncoding: "gzip", Tagging: "k=v", Metadata };
-      await minio.client.putObject({ ...object, ...headers, Body: "old" });
-      await mountWith(`rockpool.mount.rewrite.keep.headers=${keeps}`);
-      await writeFile(mounted.at(`/b/${object.Key}`), "new");
+  test("a rewrite keeps the headers that do not describe the old bytes, and a new file has none", async () => {
+    const object = { Bucket, Key: "site/page.css" };
+    const Metadata = { team: "web", sha256: "old", "x-amz-key-v2": "old" };
+    const headers = { ContentType: "a/b", ContentEncoding: "gzip", Tagging: "k=v", Metadata };
+    await minio.client.putObject({ ...object, ...headers, Body: "old" });
+    const path = mounted.at(`/b/${object.Key}`);
+    const stored = async () => {
       const head = await minio.client.headObject(object);
       const { "rockpool-maker": _, ...metadata } = head.Metadata ?? {};
-      assert.deepEqual(
-        [head.ContentEncoding, head.ContentType, metadata, head.TagCount],
-        keeps ? [undefined, "a/b", { team: "web" }, 1] : [undefined, "text/css", {}, undefined],
-      );
-    });
+      return [head.ContentEncoding, head.ContentType, metadata, head.TagCount];
+    };
+    await writeFile(path, "new");
+    assert.deepEqual(await stored(), [undefined, "a/b", { team: "web" }, 1]);
+    await rm(path);
+    await writeFile(path, "newer");
+    assert.deepEqual(await stored(), [undefined, "text/css", {}, undefined]);
+  });
 });

@@ -118,8 +118,6 @@ workers:
   medium: disk
   # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
   terminationGracePeriodSeconds: 75
-  # Data threads of a worker. null: one for every two cores of the node, within resources.limits.
-  readerProcesses: null
   # The budget for the bytes that a worker moves (rockpool.data.memory).
   dataMemory: 1Gi
   storageClassName: null

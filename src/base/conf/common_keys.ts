@@ -99,10 +99,6 @@ export const CommonKeys = {
     scope: "ALL",
     doc: "Check permissions of files and directories",
   }),
-  skipsClosed: keySpec("rockpool.listing.skip.closed", BOOLEAN, "false", {
-    scope: "ALL",
-    doc: "Listings of masters and of the S3 API leave out directories that their user may not list, and invalid names, without an error",
-  }),
   supergroup: keySpec(
     "alluxio.security.authorization.permission.supergroup",
     STRING,
@@ -169,10 +165,6 @@ export const CommonKeys = {
   bufferMemory: unsetKeySpec("rockpool.data.memory", BUFFER_MEMORY, {
     scope: "ALL",
     doc: "Budget of a process for the bytes that it moves, at most about 2 GiB. Unset: 512 MiB and 32 for each data thread; for a master or worker 640 and 160; at most half of the host or container",
-  }),
-  rpcServer: keySpec("rockpool.rpc.server", oneOf(["h2", "grpc-js"]), "h2", {
-    scope: "SERVER",
-    doc: "Has no effect: there is only one gRPC server",
   }),
   rockpoolLogFormat: keySpec("rockpool.log.format", oneOf(["text", "json"]), "text", {
     scope: "SERVER",

@@ -48,7 +48,7 @@ export const EdgeKeys = {
   }),
   edgeAdmissionTimeout: keySpec("rockpool.edge.admission.timeout", DURATION, "1min", {
     scope: "SERVER",
-    doc: "How long an upload waits for that memory while its token's queue does not move; a download waits at most 5 s; 0: they are refused at once",
+    doc: "How long an upload waits for that memory while its token's queue does not move; a download waits at most 5 s",
   }),
   edgeWriteMax: unsetKeySpec("rockpool.edge.write.max", DATASIZE, {
     scope: "MASTER",

@@ -51,21 +51,9 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "Other hosts see an open file that grows slowly after this time; with O_APPEND, after a second",
   }),
-  followsRewrites: keySpec("rockpool.mount.follow.rewrites", BOOLEAN, "false", {
-    scope: "CLIENT",
-    doc: "The commit interval also applies to a file that is being rewritten, as by `program > log`. Its old version is then replaced before the close",
-  }),
   streams: keySpec("rockpool.mount.stream.enabled", BOOLEAN, "false", {
     scope: "CLIENT",
     doc: "Files of 64 MiB or more that are opened only for reading bypass the kernel's page cache, and direct I/O is asynchronous",
-  }),
-  inheritsHeaders: keySpec("rockpool.mount.rewrite.keep.headers", BOOLEAN, "true", {
-    scope: "CLIENT",
-    doc: "A rewritten object keeps its headers, metadata and tags, except those known to describe the old bytes",
-  }),
-  retainsWriteThrough: keySpec("rockpool.mount.write.through.replica.enabled", BOOLEAN, "true", {
-    scope: "CLIENT",
-    doc: "An open write-through keeps a copy of its bytes, so that its program can go back to them, and the mount can restart",
   }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",

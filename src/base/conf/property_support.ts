@@ -99,7 +99,6 @@ export function supportOf(name: string): PropertySupport {
   // This key is in the tables only to be refused and reported.
   if (key === CommonKeys.impersonationUsername.key)
     return withoutEffect(reasonWithoutEffect(key) ?? NOT_READ);
-  if (key === CommonKeys.rpcServer.key) return withoutEffect("there is only one gRPC server");
   if (keyOf(name) !== undefined) return { kind: "honoured" };
   if (HONOURED_TEXTS.some((pattern) => pattern.test(key)) || isStoreOption(key))
     return { kind: "honoured" };

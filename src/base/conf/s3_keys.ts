@@ -41,10 +41,6 @@ export const S3Keys = {
     scope: "ALL",
     doc: "The only region that clients may name; unset: any, and the service calls itself us-east-1",
   }),
-  s3StrictProtections: keySpec("rockpool.s3.protections.strict", BOOLEAN, "false", {
-    scope: "ALL",
-    doc: "Refuse writes that ask for server-side encryption, grants, or an ACL that the cluster does not enforce; otherwise what is not given is logged",
-  }),
   s3WriteType: keySpec(
     "alluxio.proxy.s3.writetype",
     oneOf(["MUST_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"]),

@@ -108,10 +108,6 @@ export const WorkerKeys = {
     scope: "WORKER",
     doc: "How long a worker that is told to stop goes on persisting its files; 0: it stops at once",
   }),
-  readerProcesses: unsetKeySpec("rockpool.worker.reader.processes", integer({ min: 0, max: 64 }), {
-    scope: "WORKER",
-    doc: "A worker's data threads, unless `rockpool.data.threads` is set",
-  }),
   prefetchesFiles: keySpec("rockpool.worker.fetch.prefetch.files", BOOLEAN, "true", {
     scope: "WORKER",
     doc: "Prefetch other small files of a directory when a mount reads many of them",

@@ -36,7 +36,7 @@ export async function withBlocks(
       throw new RockpoolError(
         "DATA_LOSS",
         `${file.path} is not written: its bytes from ${offsetBytes} on are needed again, and no worker has kept them`,
-        "Write the file again. On a mount, rockpool.mount.write.through.replica.enabled must be true",
+        "Write the file again",
       );
     blocks.push({ id, offsetBytes, lengthBytes: wantedBytes, locations: info.locations });
   }

@@ -199,7 +199,6 @@ function createNamespace(
       stagingPatterns: configuration.get(MasterKeys.persistenceBlacklist),
       stagingDelayMaxMs: configuration.get(MasterKeys.persistenceBlacklistMaxDelay),
       successMarkers: configuration.get(MasterKeys.persistenceSuccessMarkers),
-      skipsClosed: configuration.get(CommonKeys.skipsClosed),
       umask: () => live.get(CommonKeys.umask),
       awaitsRestore: configuration.get(MasterKeys.initFromBackup) !== null,
     },

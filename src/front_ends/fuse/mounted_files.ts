@@ -81,15 +81,9 @@ export type MountParts = {
   readonly validMs: number;
   /** Other hosts see a slowly growing file after this time; default: 5 s. */
   readonly commitIntervalMs?: number;
-  /** That also holds for a file that is being rewritten; default: no. */
-  readonly followsRewrites?: boolean;
   readonly streams?: boolean;
   /** The process's budget for buffers. */
   readonly memoryBytes?: number;
-  /** Default: true. */
-  readonly retainsWriteThrough?: boolean;
-  /** Default: true. */
-  readonly inheritsHeaders?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
   /** For a mount that outlives its process. */
@@ -180,9 +174,6 @@ export class MountedFiles {
         commitIntervalMs,
         readBudgets: new ReadBudgets(parts.memoryBytes),
         streams: this.#streams,
-        followsRewrites: parts.followsRewrites === true,
-        retainsWriteThrough: parts.retainsWriteThrough !== false,
-        inheritsHeaders: parts.inheritsHeaders !== false,
       },
       external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),

@@ -86,7 +86,7 @@ async function created({ files, streams, path, options, signal }: Call): Promise
     ...timeToLive(options),
   });
   options.end();
-  const how = { isRecursive: false, replacesAtEnd: true, ...wanted, signal };
+  const how = { isRecursive: false, ...wanted, isStaged: wanted.isOverwrite === true, signal };
   return streams.create(() => files.createFile(path, how));
 }
 

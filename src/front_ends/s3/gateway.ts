@@ -89,8 +89,6 @@ export type S3GatewayOptions = ProtectionRules & {
   readonly anonymousUser: string | null;
   /** The user who reads the CORS rules of buckets, since they apply before a sender is known. */
   readonly serviceUser: string;
-  /** Whether listings leave out directories that their user may not list. Default: they fail. */
-  readonly skipsClosed?: boolean;
   readonly rules: () => Omit<SignatureRules, "nowMs">;
   /** Whether mounted S3 buckets are served under their own names, too. */
   readonly servesMountedBuckets?: boolean;
@@ -290,7 +288,7 @@ export class S3Gateway {
     files: FileSystem,
     signal: AbortSignal,
   ): Promise<S3Reply> {
-    const { nowMs, skipsClosed = false } = this.#options;
+    const { nowMs } = this.#options;
     const ignored = checkProtections(request, this.#options);
     const claimed: Record<string, string> = {};
     const bypass = request.headers.get("x-amz-bypass-governance-retention");
@@ -300,7 +298,6 @@ export class S3Gateway {
       nowMs,
       signal,
       knownLocks: this.#knownLocks,
-      skipsClosed,
       onEncrypted: (algorithm) => {
         if (algorithm !== null) claimed[ENCRYPTION_HEADER] = algorithm;
         if (

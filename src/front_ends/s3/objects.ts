@@ -65,7 +65,6 @@ type Freshness = Pick<StatusOptions, "loadMetadata"> & {
 export const COMPARED: Freshness = { loadMetadata: "ALWAYS" };
 /** A listing that does not ask the under store, and is seldom read beyond its first entry. */
 const KNOWN: ListPagesOptions = { ...AS_KNOWN, pageEntries: 4 };
-const AS_READER: StatusOptions = { ...AS_KNOWN, accessBits: 4 };
 
 export type StoredObject = Version & {
   readonly key: string;
@@ -133,8 +132,6 @@ export type ObjectsOptions = {
   readonly nowMs: () => number;
   /** Those of the gateway; left out: each write asks the masters. */
   readonly knownLocks?: KnownLocks;
-  /** Whether a directory that the user may not list counts as empty. */
-  readonly skipsClosed?: boolean;
   /** Told how the store has encrypted an object that asked for it; null: not at all. */
   readonly onEncrypted?: (algorithm: string | null) => void;
   /** Those of the gateway; left out: buckets are directories only. */
@@ -569,11 +566,9 @@ export class Objects {
     const isRefused = isRockpoolError(error, "PERMISSION_DENIED");
     if (!isMissing(error) && (!isRefused || path === root)) return false;
     if (isRockpoolError(error, "NOT_FOUND")) return true;
-    const skips = this.#options.skipsClosed === true && path !== root;
     try {
-      return !(await this.files.getStatus(path, skips ? AS_READER : AS_KNOWN)).isDirectory;
+      return !(await this.files.getStatus(path, AS_KNOWN)).isDirectory;
     } catch (reason) {
-      if (skips && isRockpoolError(reason, "PERMISSION_DENIED")) return true;
       if (isMissing(reason)) return !isRefused;
       throw reason;
     }

@@ -37,7 +37,6 @@ async function start(t: TestContext) {
     anonymousUser: "guest",
     serviceUser: "rockpool",
     checksPermissions: true,
-    isStrict: true,
     rules: () => ({ region: null, keyOf: (id) => (id === KEY.id ? KEY : null) }),
     clients: new UserClients(async (user) => filesOf(user) as unknown as FileSystem),
     hashLarge: hashHere,
@@ -116,7 +115,7 @@ test("a refused form writes nothing, and its sender learns why", async (t) => {
     ["EntityTooSmall", signed({}), ""],
     ["BadDigest", signed({ "x-amz-checksum-crc32": "AAAAAA==" })],
     ["InvalidArgument", signed({ "x-amz-meta-a b": "c" })],
-    ["NotImplemented", signed({ "x-amz-server-side-encryption": "AES256" })],
+    ["NotImplemented", signed({ "x-amz-server-side-encryption-customer-key": "a2V5" })],
   ] as const)
     assert.match(await (await post(fields, content, bucket)).text(), new RegExp(`<Code>${code}<`));
   assert.deepEqual(created, []);

@@ -5,38 +5,33 @@ import { parseRequest } from "./request.ts";
 
 const request = (method: string, ...headers: string[]) => parseRequest(method, "/b/k", headers, []);
 
-const STRICT = { checksPermissions: true, isStrict: true };
-const UNCHECKED = { ...STRICT, checksPermissions: false };
+const CHECKED = { checksPermissions: true };
+const UNCHECKED = { checksPermissions: false };
 
-test("in strict mode, a write is refused when it asks for a protection that is not given", () => {
+test("a write is refused for a customer key or an unknown ACL", () => {
   for (const [name, value, code] of [
-    ["x-amz-server-side-encryption", "aws:kms", "NotImplemented"],
     ["x-amz-server-side-encryption-customer-key", "a2V5", "NotImplemented"],
-    ["x-amz-grant-read", "id=bob", "AccessControlListNotSupported"],
-    ["x-amz-acl", "authenticated-read", "AccessControlListNotSupported"],
     ["x-amz-acl", "Private", "InvalidArgument"],
   ] as const) {
     for (const method of ["PUT", "POST"])
-      assert.throws(() => checkProtections(request(method, name, value), STRICT), { code });
-    checkProtections(request("GET", name, value), STRICT);
+      assert.throws(() => checkProtections(request(method, name, value), CHECKED), { code });
+    assert.deepEqual(checkProtections(request("GET", name, value), CHECKED), []);
   }
 });
 
 test("the ACL private needs a cluster that checks permissions", () => {
   const write = request("PUT", "x-amz-acl", "private");
-  checkProtections(write, STRICT);
-  checkProtections({ ...write, key: "folder/" }, UNCHECKED);
-  assert.throws(() => checkProtections(write, UNCHECKED), /checks no permissions/);
-  checkProtections(request("PUT", "x-amz-acl", "bucket-owner-full-control"), UNCHECKED);
+  assert.deepEqual(checkProtections(write, CHECKED), []);
+  assert.deepEqual(checkProtections({ ...write, key: "folder/" }, UNCHECKED), []);
+  assert.deepEqual(checkProtections(write, UNCHECKED), ["x-amz-acl"]);
 });
 
-test("otherwise such headers are reported, and only customer keys are refused", () => {
-  const check = (...headers: string[]) =>
-    checkProtections(request("PUT", ...headers), { ...UNCHECKED, isStrict: false });
-  assert.deepEqual(check("x-amz-acl", "private"), ["x-amz-acl"]);
+test("grants are reported as ignored, and encryption is left to the store", () => {
+  const check = (...headers: string[]) => checkProtections(request("PUT", ...headers), UNCHECKED);
   assert.deepEqual(check("x-amz-grant-read", "id=bob"), ["x-amz-grant-read"]);
+  assert.deepEqual(check("x-amz-acl", "authenticated-read"), ["x-amz-acl"]);
+  assert.deepEqual(check("x-amz-acl", "bucket-owner-full-control"), []);
   assert.deepEqual(check("x-amz-server-side-encryption", "AES256"), []);
-  assert.throws(() => check("x-amz-server-side-encryption-customer-key", "a2V5"), /not encrypt/);
 });
 
 test("a KMS key needs its algorithm, and a value that can be passed on", () => {

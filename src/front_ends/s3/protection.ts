@@ -1,6 +1,6 @@
 /**
  * Protections that a write may ask for. One that cannot be given is never claimed: the gateway
- * warns of it, or in strict mode refuses the write. A write fails if its KMS key cannot be passed
+ * warns of it. A write fails if its KMS key cannot be passed
  * on to its bucket, or if the bucket refuses or replaces it.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
@@ -66,50 +66,37 @@ export const isPrivateMode = (mode: number) => (mode & 0o077) === 0;
 export type ProtectionRules = {
   /** Whether the cluster enforces file modes. */
   readonly checksPermissions: boolean;
-  /** Whether a write is refused unless it is sure to get all that it asks for. */
-  readonly isStrict: boolean;
 };
 
 /**
  * @returns the headers of a write that have no effect
- * @throws S3Error for customer keys and unknown ACLs; in strict mode, instead of returning any
+ * @throws S3Error for customer keys and unknown ACLs
  */
 export function checkProtections(request: S3Request, rules: ProtectionRules): readonly string[] {
   if (request.method !== "PUT" && request.method !== "POST") return [];
   const ignored: string[] = [];
-  for (const [name, value] of request.headers) {
-    const refusal = value === "" ? null : refusalOf(request, name, value, rules);
-    if (refusal === null) continue;
-    if (rules.isStrict || CUSTOMER_KEY.test(name)) throw refusal;
-    // Whether the store encrypts is known only after the write.
-    if (!PASSED_ON.includes(name)) ignored.push(name);
-  }
+  for (const [name, value] of request.headers)
+    if (value !== "" && isIgnored(request, name, value, rules)) ignored.push(name);
   return ignored;
 }
 
-function refusalOf(
+function isIgnored(
   { key }: S3Request,
   name: string,
   value: string,
   { checksPermissions }: ProtectionRules,
-): S3Error | null {
-  if (ENCRYPTION.test(name))
-    return new S3Error(
+): boolean {
+  if (CUSTOMER_KEY.test(name))
+    throw new S3Error(
       "NotImplemented",
-      "This service does not encrypt objects. Encrypt them in the client, or leave out the header.",
+      "This service takes no customer keys. Encrypt the object in the client, or ask for aws:kms or AES256.",
       { Header: name },
     );
-  if (name.startsWith("x-amz-grant-") || (name === "x-amz-acl" && GRANTING_ACLS.includes(value)))
-    return new S3Error(
-      "AccessControlListNotSupported",
-      "Grants are not supported. Use the ACL private, and add users with `rockpool fs setfacl`.",
-    );
-  if (name !== "x-amz-acl") return null;
+  // Whether the store encrypts is known only after the write.
+  if (ENCRYPTION.test(name)) return !PASSED_ON.includes(name);
+  if (name !== "x-amz-acl") return name.startsWith("x-amz-grant-");
+  if (GRANTING_ACLS.includes(value)) return true;
   if (!CANNED_ACLS.includes(value))
     throw invalidArgument(name, value, `The ACL must be one of: ${CANNED_ACLS.join(", ")}`);
-  if (value !== "private" || checksPermissions || isDirectoryKey(key ?? "")) return null;
-  return new S3Error(
-    "AccessControlListNotSupported",
-    "This cluster checks no permissions, so nothing in it is private. Send no ACL, or bucket-owner-full-control.",
-  );
+  return value === "private" && !checksPermissions && !isDirectoryKey(key ?? "");
 }

@@ -67,8 +67,6 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly umask: () => number;
     /** Host name of this machine, as its worker reports it. */
     readonly localHost: string | null;
-    /** Whether strict listings, too, only log what they leave out. */
-    readonly skipsClosed: boolean;
     /** False: every open reaches the leader, and so its audit log. */
     readonly leasesDirectories: boolean;
     /** Whether directory leases bring read grants, for workers that check permissions. */
@@ -92,7 +90,6 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   conflictPolicy: () => "AUTO" as const,
   umask: () => 0o022,
   localHost: null,
-  skipsClosed: false,
   leasesDirectories: true,
   signsGrants: false,
   awaitsRestore: false,
@@ -133,13 +130,7 @@ export type NamespaceServices = {
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
   const { journal, state, openUfs, world, findReceipt } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
-  const {
-    loadedBlockSizeBytes: blockSizeBytes,
-    syncIntervalMs,
-    umask,
-    localHost,
-    skipsClosed,
-  } = options;
+  const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost } = options;
   const leader: LeaderParts = {
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),
@@ -170,7 +161,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const persistQueue: JournaledPersistQueue = new JournaledPersistQueue({ ...stores, loader });
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
-  const reader = new NamespaceReader({ ...leader, loader, sessions, localHost, skipsClosed });
+  const reader = new NamespaceReader({ ...leader, loader, sessions, localHost });
 
   const calls: NamespaceParts = {
     ...stores,

@@ -75,7 +75,6 @@ type NamespaceReaderParts = LeaderParts & {
   readonly sessions: Pick<Sessions, "watch">;
   /** Host name of this machine, as its worker reports it; it has the data of local folders. */
   readonly localHost: string | null;
-  readonly skipsClosed: boolean;
 };
 
 type EntryPage = Omit<ListPage, "fileInfos"> & { readonly entries: readonly Listed[] };
@@ -194,7 +193,7 @@ export class NamespaceReader {
     refusals.end();
     const incomplete = gaps.errorOf(path);
     if (incomplete === null) return;
-    if (isStrict && !this.#parts.skipsClosed) throw incomplete;
+    if (isStrict) throw incomplete;
     this.#logGaps(call, incomplete);
   }
 

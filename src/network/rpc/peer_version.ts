@@ -82,14 +82,14 @@ export function requireSupportedLogin(
     throw callerTooOld("A client");
 }
 
-/** Without logins, this is the first sign of a client that would ignore the recalls of its cache. */
+/** Without logins, this is the first sign of a client that would ignore recalls of its cache. */
 export function requireSupportedCache(request: { readonly recallsNames?: boolean | undefined }) {
   if (request.recallsNames !== true) throw callerTooOld("A client");
 }
 
 /** The build revision of all of Rockpool's workers. Alluxio's have the id of a commit. */
 export const WORKER_REVISION = "rockpool";
-/** A worker registers with all properties that it knows. The oldest supported release added this. */
+/** A worker registers with all its properties. The oldest supported release added this. */
 const WORKER_PROPERTY = "rockpool.edge.admission.timeout";
 
 export function requireSupportedWorker(options: RegisterWorkerPOptions | undefined): void {

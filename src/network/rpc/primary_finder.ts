@@ -101,7 +101,7 @@ export class PrimaryFinder {
   /**
    * @returns the index of the leader
    * @throws RockpoolError UNAVAILABLE when none was found within the budget; CANCELLED by the
-   * signal or `close`; UNAUTHENTICATED or FAILED_PRECONDITION when no master takes questions of this client
+   * signal or `close`; UNAUTHENTICATED or FAILED_PRECONDITION when all masters refuse this client
    */
   async find(budgetMs: number, signal?: AbortSignal): Promise<number> {
     if (this.#isClosed) throw closedError();

@@ -72,7 +72,6 @@ budget, and its data threads if their number is set. */}}
 {{/* A cache in RAM counts as memory of its container, so the scheduler has to reserve it. */}}
 {{- define "rockpool.workerResources" -}}
 {{- $threads := index .Values.properties "rockpool.data.threads" }}
-{{- if kindIs "invalid" $threads }}{{ $threads = .Values.workers.readerProcesses }}{{ end }}
 {{- $own := include "rockpool.processMemory" (list (include "rockpool.workerBudget" .) $threads) | int64 }}
 {{- $resources := deepCopy (.Values.workers.resources | default dict) }}
 {{- if ne .Values.workers.medium "memory" }}

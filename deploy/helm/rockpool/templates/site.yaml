@@ -17,9 +17,6 @@ data:
     alluxio.master.embedded.journal.addresses={{ include "rockpool.masters" . }}
     alluxio.master.mount.table.root.ufs={{ .Values.underStore }}
     alluxio.worker.tieredstore.level0.dirs.path=/var/lib/rockpool/cache
-    {{- if not (kindIs "invalid" .Values.workers.readerProcesses) }}
-    rockpool.worker.reader.processes={{ .Values.workers.readerProcesses }}
-    {{- end }}
     alluxio.worker.ramdisk.size={{ .Values.workers.cacheGiB }}GB
     alluxio.user.worker.list.refresh.interval=10s
     rockpool.web.allowed.hosts={{ include "rockpool.serviceNames" (list . (include "rockpool.name" .)) }}

@@ -19,6 +19,7 @@ import { mark } from "../../../base/common/marks.ts";
 import { instantOf, type NewAttributes, type PosixAttributes } from "../../../base/common/posix.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../../client/file_system.ts";
+import type { CreateFileOptions } from "../../../client/options.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameVersion, type Node } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
@@ -32,7 +33,7 @@ import type { ReadBudgets } from "./read_budget.ts";
 import type { Spool } from "./scratch.ts";
 import { isMarkedUnfinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
-import { type Committed, type Staging, Versions } from "./versions.ts";
+import { type Committed, Versions } from "./versions.ts";
 
 /** How often others may have replaced the file again before a commit reaches it. */
 const ATTEMPTS_MAX = 50;
@@ -41,10 +42,6 @@ export type DraftParts = {
   readonly view: View;
   readonly spool: Spool;
   readonly readBudgets: ReadBudgets;
-  /** The bytes of a write-through are kept until its commit, so that it can be detached. */
-  readonly retainsWriteThrough: boolean;
-  /** A rewritten object keeps the headers, metadata and tags of its last version. */
-  readonly inheritsHeaders: boolean;
 };
 
 type New = { readonly kind: "new"; order: Order };
@@ -213,10 +210,9 @@ export class Draft {
     return this.extents.writtenEndBytes > (this.stream?.lengthBytes ?? 0);
   }
 
-  get #staging(): Staging {
-    const dropsHeaders = this.isWhole && !this.#parts.inheritsHeaders;
+  get #staging(): CreateFileOptions {
     // The leased bytes must not take the space of the version that is made of them.
-    return { dropsHeaders, ...(this.isLeased && { mayOverflow: true }) };
+    return this.isLeased ? { mayOverflow: true } : {};
   }
 
   /** Sends the bytes behind the end of the stream, or begins one. A patch becomes a rewrite. */
@@ -228,7 +224,7 @@ export class Draft {
     if (state.kind === "patch") this.#state = { kind: "rewrite", order: state.order, upload };
     else if (state.kind === "rewrite" || state.creation !== null) state.upload = upload;
     const sentBytes = upload.lengthBytes;
-    if (sentBytes === 0 && this.#parts.retainsWriteThrough) await upload.retain();
+    if (sentBytes === 0) await upload.retain();
     await upload.fill(bytes, endBytes);
     this.#noteSent(upload, sentBytes, endBytes);
     this.#releaseUnused();

@@ -47,8 +47,6 @@ export type OpenFileParts = DraftParts & {
   readonly recorder: Recorder;
   /** Other hosts see a slowly growing file after this time. */
   readonly commitIntervalMs: number;
-  /** The interval also applies to rewrites, which then replace the old bytes before their close. */
-  readonly followsRewrites: boolean;
   /** Whether readers of large files bypass the page cache. */
   readonly streams: boolean;
   /** A commit has failed, and its changes are dropped. */
@@ -502,7 +500,7 @@ export class OpenFile implements OpenVersion {
       hasHoles: draft.extents.writtenBytes < this.lengthBytes && !draft.attributes?.mtime,
       isStreamed: draft.isWhole && draft.isLeased,
       isSlow: !interval.isFast && this.lengthBytes <= SPOOLED_BYTES_MAX,
-      hidesOldBytes: this.status.lengthBytes > 0 && !this.#parts.followsRewrites,
+      hidesOldBytes: this.status.lengthBytes > 0,
     };
     const publication = publicationOf(facts, trigger);
     if (publication === "aside") await this.#orLose(draft, this.#saveAside(draft));

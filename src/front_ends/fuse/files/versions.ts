@@ -4,12 +4,7 @@
  */
 
 import { hasReason, ignoring, isRockpoolError } from "../../../base/common/errors.ts";
-import { typeByExtension } from "../../../base/common/media_types.ts";
-import {
-  SIGNATURE_BYTES_MAX,
-  xattrOfEncoding,
-  xattrOfHeaders,
-} from "../../../base/common/object_headers.ts";
+import { SIGNATURE_BYTES_MAX, xattrOfEncoding } from "../../../base/common/object_headers.ts";
 import type { NewAttributes } from "../../../base/common/posix.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
@@ -32,11 +27,8 @@ const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
 /** `isMerged`: the file also has changes of others, which the kernel's pages lack. */
 export type Committed = { readonly status: FileStatus; readonly isMerged: boolean };
 
-/** `dropsHeaders`: the object gets a type by its name, not the headers of its last version. */
-export type Staging = CreateFileOptions & { readonly dropsHeaders?: boolean };
-
 /** `staging` is for a whole version, if the file cannot be edited. */
-type Editing = EditOptions & { readonly isAppend: boolean; readonly staging: Staging };
+type Editing = EditOptions & { readonly isAppend: boolean; readonly staging: CreateFileOptions };
 
 export class Versions {
   readonly author: Identity;
@@ -60,10 +52,9 @@ export class Versions {
   }
 
   /** Opens a next version, which will begin as `bytes` do. */
-  async stage(bytes: Bytes, { dropsHeaders, ...options }: Staging): Promise<Upload> {
-    const ofEncoding = xattrOfEncoding(Buffer.concat(await bytes.read(0, SIGNATURE_BYTES_MAX)));
+  async stage(bytes: Bytes, options: CreateFileOptions): Promise<Upload> {
+    const xattr = xattrOfEncoding(Buffer.concat(await bytes.read(0, SIGNATURE_BYTES_MAX)));
     return this.#begin((files, path, holder) => {
-      const xattr = dropsHeaders ? xattrOfHeaders(typeByExtension(path)) : ofEncoding;
       return Upload.begin(files, path, { isRewrite: true, xattr, ...options }, holder);
     });
   }
@@ -97,7 +88,7 @@ export class Versions {
   }
 
   /** Stages and publishes a whole version. */
-  write(bytes: Bytes, staging: Staging, replaced?: FileStatus): Promise<Committed> {
+  write(bytes: Bytes, staging: CreateFileOptions, replaced?: FileStatus): Promise<Committed> {
     return writeReplayable(bytes.lengthBytes, async (lease) => {
       const upload = await this.stage(bytes, { ...staging, ...lease });
       const send = () => upload.fill(bytes).then(() => this.publish(upload, replaced));

@@ -507,7 +507,7 @@ export class TreeCopy {
       // A private file stays private when it is written anew.
       const mode = this.#options.isPreserving ? entry.mode : replaced?.mode;
       const options = { isOverwrite, signal, ...(mode === undefined ? {} : { mode }) };
-      sink = await to.files.createFile(to.path, { ...options, ...lease, replacesAtEnd: true });
+      sink = await to.files.createFile(to.path, { ...options, ...lease, isStaged: isOverwrite });
     } catch (error) {
       source.destroy();
       if (signal.aborted && isLeftBehind(error)) throw leftBehind(to, error);
