@@ -134,7 +134,7 @@ export function createElector(
 /** Identifies this boot of the machine; different after each start, and in each container. */
 function machineMark(): string {
   const id = bootId();
-  // Masters of earlier versions hash the id as the kernel writes it, with the end of its line.
+  // With the end of its line, as the kernel writes it. All builds must compute the same hash.
   const boot = id === "" ? "" : `${id}\n`;
   return createHash("sha256").update(`${hostname()} ${boot}`).digest("hex").slice(0, 8);
 }

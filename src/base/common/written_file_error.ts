@@ -34,17 +34,6 @@ export function ambiguousWriter(path: string): RockpoolError {
   );
 }
 
-export function needsLeases(
-  path: string,
-  status: "FAILED_PRECONDITION" | "UNAVAILABLE" = "FAILED_PRECONDITION",
-): RockpoolError {
-  return new RockpoolError(
-    status,
-    `Cannot replace ${path} atomically: not all masters run a version with write leases`,
-    "Upgrade the masters first",
-  );
-}
-
 export function notStaged(ufsPath: string, lengthBytes: number): RockpoolError {
   return new RockpoolError(
     "FAILED_PRECONDITION",

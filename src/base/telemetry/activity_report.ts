@@ -93,7 +93,7 @@ export type ActivityReport = {
   readonly workers: readonly UsageRow[];
   /** By mount point. */
   readonly stores: readonly { readonly path: string; readonly requests: number }[];
-  /** Threads that hardly idle at present. Left out by masters before 0.6.0. */
+  /** Threads that hardly idle at present. */
   readonly saturated?: readonly { readonly worker: string; readonly threads: readonly string[] }[];
   /** The same for mounts and gateways. */
   readonly saturatedClients?: readonly SaturatedClient[];

@@ -53,7 +53,7 @@ export type HotDirectory = { readonly path: string; readonly readBytes: number }
 export type HealthReport = {
   /** Errors first. */
   readonly problems: readonly Problem[];
-  /** Each is among the problems, too. Older masters leave it out. */
+  /** Each is among the problems, too. */
   readonly degradedWorkers?: readonly DegradedWorker[];
   readonly cache: CacheUse;
   /**

@@ -20,7 +20,7 @@ export type Candidate = {
   readonly isSelf: boolean;
   /** True for the chosen master. It may not serve yet. */
   readonly isChosen: boolean;
-  /** Null when it has published none, as releases up to 0.6.0 do. */
+  /** Null when it has published none, such as after it was refused access. */
   readonly readiness: Readiness | null;
 };
 

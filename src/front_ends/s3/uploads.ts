@@ -8,8 +8,7 @@
  * attributes that the object will have (`attributes.ts`), and `rockpool.s3.upload` with a JSON
  * object: `v` (1), `key`, `sum` (the checksum's algorithm), `type` (the checksum's type),
  * `private` (true with that ACL) and `encrypted` (true if the store is to encrypt it). With KMS,
- * the object also has `kms` (a `ServerEncryption`), and is in `rockpool.s3.upload.kms` instead: a
- * gateway of an earlier release must not find the upload, since it would go on with AES256.
+ * the object also has `kms` (a `ServerEncryption`), and is in `rockpool.s3.upload.kms` instead.
  *
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place

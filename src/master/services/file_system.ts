@@ -272,7 +272,7 @@ function isCached(type: WritePType | undefined): boolean {
   return type !== WritePType.THROUGH && type !== WritePType.NONE;
 }
 
-/** The default is "named", which clients of the previous release rely on. */
+/** Null stands for "named". Alluxio's clients send neither `keepsOld` nor `takesBlock`. */
 function placementOf(options: CreateFilePOptions | undefined) {
   if (options?.isStaged === true)
     return {

@@ -1,6 +1,6 @@
 /**
  * Adds a checksum to messages that carry bytes of a file but are no chunks: edits, and small files
- * on their way to a bucket. It is a protobuf field before all others, so older builds skip it:
+ * on their way to a bucket. It is a protobuf field before all others, which decoders skip:
  *
  *     FD 7C <CRC-32C of the rest: u32, little-endian> <the message>
  * @module

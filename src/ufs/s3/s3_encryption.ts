@@ -4,8 +4,7 @@
  *
  * An object whose writer has asked for one has the metadata `rockpool-encryption`: "1", then a
  * blank and the context if there is one, which Amazon's HEAD does not tell. It is always written
- * and copied as a multipart upload, by whose ETag release 0.5.0 knows that it must look at it
- * before a copy.
+ * and copied as a multipart upload, whose ETag shows that it must be looked at before a copy.
  * @module
  */
 import type { HeadObjectCommandOutput, ServerSideEncryption } from "@aws-sdk/client-s3";

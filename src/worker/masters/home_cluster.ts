@@ -8,8 +8,7 @@
  *
  * The cluster's id is in the file `cluster` in each folder of blocks, as long as the worker has
  * blocks. One of them is enough: a RAM disk is empty after a reboot while the blocks on SSDs are
- * still there, and older builds wrote the file into the first folder only. Formatting the worker
- * removes the files.
+ * still there. Formatting the worker removes the files.
  * @module
  */
 import { readFileSync } from "node:fs";

@@ -60,7 +60,7 @@ function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
       "Ask for a block, an offset from 0 and a positive length",
     );
   const wantsChecksums = request.wantsChecksums === true;
-  // Alluxio's clients and older builds take neither checksums nor long chunks.
+  // Alluxio's clients take neither checksums nor long chunks.
   const chunkBytesMax = wantsChecksums ? LONG_CHUNK_BYTES : CHUNK_BYTES;
   const chunkBytes = Math.max(1, Math.min(chunkSize ?? CHUNK_BYTES, chunkBytesMax));
   return {
