@@ -299,7 +299,7 @@ export const BLIND_BUGS = [
     name: "recoveryForgetsAwaitedStore",
     area: "recovery",
     file: "src/front_ends/fuse/files/open_file.ts",
-    find: "    this.awaitsStore = row.awaitsStore;\n",
+    find: "    if (row.awaitsStore) this.#early.count += 1;\n",
     replace: "",
     effect:
       "After a mount's recovery, the close of a write-through file that was committed early returns before the store has it.",

@@ -2,6 +2,7 @@
  * Defaults of the client for what neither the caller nor the masters say.
  * @module
  */
+import type { EffectiveWriteType } from "./file_status.ts";
 import type { DefaultsAtPath } from "./options.ts";
 
 const BLOCK_SIZE_BYTES = 64 * 1024 * 1024;
@@ -9,7 +10,7 @@ const UMASK = 0o022;
 
 /** Where neither the caller nor the masters say anything. */
 export const BUILT_IN = {
-  writeType: "ASYNC_THROUGH",
+  writeType: "DEFAULT",
   readType: "CACHE",
   blockSizeBytes: BLOCK_SIZE_BYTES,
   umask: UMASK,
@@ -20,9 +21,15 @@ export const BUILT_IN = {
   ttlAction: "FREE",
   persistsOnRename: false,
   persistWaitMs: 0,
-  mayOverflow: false,
+  mayOverflow: undefined,
   cachesPassively: true,
   cachesAbsence: false,
 } as const satisfies Defaults;
 /** The masters know theirs of how old an answer may be. */
-export type Defaults = Readonly<Required<Omit<DefaultsAtPath, "syncIntervalMs">>>;
+export type Defaults = Readonly<
+  Required<Omit<DefaultsAtPath, "syncIntervalMs" | "writeType" | "mayOverflow">>
+> & {
+  readonly writeType: EffectiveWriteType;
+  /** Undefined: for default writes, and not for write-back. */
+  readonly mayOverflow: boolean | undefined;
+};

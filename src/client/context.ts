@@ -24,14 +24,17 @@ export const DEFAULT_TIMEOUTS: Timeouts = {
   // A worker's commit may have to wait for the election of a new leader.
   commitMs: 300_000,
   workerSearchMs: 60_000,
+  writeRetryMs: 120_000,
   workerAbsenceMs: 10_000,
   // A new leader answers within a second. If the outcome stays unknown, the user has to look for
   // the file.
   settleMs: 5000,
 };
 
-export function timeoutsOf(given: Pick<ConnectOptions, "timeouts">): Timeouts {
-  return { ...DEFAULT_TIMEOUTS, ...given.timeouts };
+export function timeoutsOf(given: Pick<ConnectOptions, "timeouts" | "callTimeoutMs">): Timeouts {
+  const writeRetryMs =
+    given.timeouts?.workerSearchMs ?? given.callTimeoutMs ?? DEFAULT_TIMEOUTS.writeRetryMs;
+  return { ...DEFAULT_TIMEOUTS, writeRetryMs, ...given.timeouts };
 }
 
 export type ClientContext = {

@@ -52,6 +52,11 @@ export type FileStatus = FileFacts &
 
 /** Where writes store a file's bytes. */
 export type WriteType = "MUST_CACHE" | "CACHE_THROUGH" | "THROUGH" | "ASYNC_THROUGH";
+/**
+ * "DEFAULT" where no type is set: a write is cached, and succeeds once the under store has it. In a
+ * job's staging directory, it is stored when it leaves that.
+ */
+export type EffectiveWriteType = WriteType | "DEFAULT";
 /** Whether reading leaves a copy on a worker, and in which tier. */
 export type ReadType = "NO_CACHE" | "CACHE" | "CACHE_PROMOTE";
 
@@ -64,13 +69,18 @@ export const WRITE_TYPES: readonly WriteType[] = [
 export const READ_TYPES: readonly ReadType[] = ["CACHE_PROMOTE", "CACHE", "NO_CACHE"];
 
 /** Whether the write type keeps bytes on workers. */
-export function storesOnWorkers(writeType: WriteType): boolean {
+export function storesOnWorkers(writeType: EffectiveWriteType): boolean {
   return writeType !== "THROUGH";
 }
 
-/** True when the bytes are in the under store as soon as the writer is done. */
-export function storesInUfs(writeType: WriteType): boolean {
+/** True for the write-through types, which also store directories and staging files at once. */
+export function storesInUfs(writeType: EffectiveWriteType): boolean {
   return writeType === "CACHE_THROUGH" || writeType === "THROUGH";
+}
+
+/** A persist delay has no meaning but write-back. */
+export function withDelay(type: EffectiveWriteType, persistWaitMs: number): EffectiveWriteType {
+  return type === "DEFAULT" && persistWaitMs !== 0 ? "ASYNC_THROUGH" : type;
 }
 
 /** How an under store is mounted. */

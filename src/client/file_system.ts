@@ -42,12 +42,14 @@ import { appendChange, type Change, type Content, type Patch, patchChange } from
 import { type Edited, type EditOptions, editAtPath, FileEdit } from "./edit/file_edit.ts";
 import {
   type ClusterInfo,
+  type EffectiveWriteType,
   type FileStatus,
   type MountOptions,
   type MountPoint,
   type ReadType,
   storesInUfs,
   type WorkerStatus,
+  withDelay,
 } from "./file_status.ts";
 import { type AclChange, type Attributes, MasterClient } from "./master_client.ts";
 import type { AttributeTarget } from "./master_options.ts";
@@ -205,7 +207,12 @@ export class FileSystem {
     workerPort: WorkerPort,
   ): FileSystem {
     const { defaults, comparesWithStore } = options;
-    const master = new MasterClient(masterPort, defaults?.syncIntervalMs, comparesWithStore);
+    const ownType = options.writeType ?? defaults?.writeType ?? "DEFAULT";
+    const master = new MasterClient(masterPort, {
+      syncIntervalMs: defaults?.syncIntervalMs,
+      comparesWithStore,
+      isWriteBack: withDelay(ownType, defaults?.persistWaitMs ?? 0) === "ASYNC_THROUGH",
+    });
     const background = new Set<Promise<unknown>>();
     const here = new Set([options.hostName ?? hostname(), "localhost", "127.0.0.1"]);
     const { random } = nodeWorld();
@@ -261,9 +268,10 @@ export class FileSystem {
     return { ...BUILT_IN, ...theirs, ...this.#given };
   }
 
-  /** The default write type at a path. */
-  async writeTypeAt(path: string, options: CallOptions = {}): Promise<Defaults["writeType"]> {
-    return (await this.#defaultsAt(path, signalOf(options))).writeType;
+  /** The write type of calls that name none. */
+  async writeTypeAt(path: string, options: CallOptions = {}): Promise<EffectiveWriteType> {
+    const { writeType, persistWaitMs } = await this.#defaultsAt(path, signalOf(options));
+    return withDelay(writeType, persistWaitMs);
   }
 
   /** Whether the masters cache missing names at a path. */
@@ -334,12 +342,15 @@ export class FileSystem {
     const signal = signalOf(checkedCreate(options));
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
-    const writeType = writeTypeWith(options.encryption, options.writeType ?? defaults.writeType);
+    const usual = withDelay(options.writeType ?? defaults.writeType, persistWaitMs);
+    const writeType = writeTypeWith(options.encryption, usual);
+    const sendsOnlyBlocks = options.sendsOnlyBlocks === true && writeType === "CACHE_THROUGH";
     const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
     const writing = {
       writeType,
       persistWaitMs,
       mayOverflow,
+      sendsOnlyBlocks,
       replicationDurable,
       encryption: options.encryption,
       signal,
@@ -357,6 +368,7 @@ export class FileSystem {
       mode: options.mode ?? 0o666 & ~defaults.umask,
       blockSizeBytes,
       writeType,
+      sendsOnlyBlocks,
       replicationMin: options.replicationMin ?? defaults.replicationMin,
       replicationMax: options.replicationMax ?? defaults.replicationMax,
       ttlMs: options.ttlMs ?? defaults.ttlMs,

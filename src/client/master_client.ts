@@ -43,6 +43,7 @@ import {
 } from "./decode.ts";
 import {
   type ClusterInfo,
+  type EffectiveWriteType,
   type FileBlock,
   type FileStatus,
   type LoadMetadata,
@@ -178,24 +179,41 @@ function present(fileInfo: FileInfo | undefined, path: string): FileInfo {
   return fileInfo;
 }
 
+/** The masters take ASYNC_THROUGH for the default, unless the call says that it is write-back. */
+export function writeTypeToWire(type: EffectiveWriteType): WritePType {
+  return WritePType[type === "DEFAULT" ? "ASYNC_THROUGH" : type];
+}
+
+export type MasterClientSettings = {
+  /** Maximum age of the masters' metadata of under stores; left out: the masters' default. */
+  readonly syncIntervalMs?: number | undefined;
+  /** As in `ConnectOptions`. */
+  readonly comparesWithStore?: boolean | undefined;
+  /** The client's own write type is ASYNC_THROUGH. */
+  readonly isWriteBack?: boolean;
+};
+
 export class MasterClient {
   readonly #port: MasterPort;
-  readonly #syncIntervalMs: number | undefined;
-  readonly #comparesWithStore: boolean;
+  readonly #settings: MasterClientSettings;
 
-  /**
-   * @param syncIntervalMs maximum age of the masters' metadata of under stores; undefined: the
-   * masters' default
-   * @param comparesWithStore as in `ConnectOptions`
-   */
-  constructor(port: MasterPort, syncIntervalMs?: number, comparesWithStore = true) {
+  constructor(port: MasterPort, settings: MasterClientSettings = {}) {
     this.#port = port;
-    this.#syncIntervalMs = syncIntervalMs;
-    this.#comparesWithStore = comparesWithStore;
+    this.#settings = settings;
   }
 
-  #commonOptions(ttlMs?: number, ttlAction?: TtlAction): FileSystemMasterCommonPOptionsInit {
-    return commonOptions(ttlMs, ttlAction, this.#syncIntervalMs);
+  get #syncIntervalMs(): number | undefined {
+    return this.#settings.syncIntervalMs;
+  }
+
+  /** @param isWriteBack chosen for this call alone */
+  #commonOptions(
+    ttlMs?: number,
+    ttlAction?: TtlAction,
+    isWriteBack?: boolean,
+  ): FileSystemMasterCommonPOptionsInit {
+    const options = commonOptions(ttlMs, ttlAction, this.#syncIntervalMs);
+    return isWriteBack || this.#settings.isWriteBack ? { isWriteBack: true, ...options } : options;
   }
 
   /** Calls a method whose only options are the common ones, with a new operation id. */
@@ -207,18 +225,17 @@ export class MasterClient {
       readonly ttlMs?: number;
       readonly ttlAction?: TtlAction;
       readonly settleMs?: number;
+      readonly isWriteBack?: boolean;
     } = {},
   ): Promise<S> {
-    const options = { commonOptions: this.#commonOptions(how.ttlMs, how.ttlAction) };
+    const options = {
+      commonOptions: this.#commonOptions(how.ttlMs, how.ttlAction, how.isWriteBack),
+    };
     return this.#port.unary(method, { options, ...request }, signal, how.settleMs);
   }
 
   guarded(guard: () => Guard | null): MasterClient {
-    return new MasterClient(
-      guardedPort(this.#port, guard),
-      this.#syncIntervalMs,
-      this.#comparesWithStore,
-    );
+    return new MasterClient(guardedPort(this.#port, guard), this.#settings);
   }
 
   leaderAddress(): string | null {
@@ -236,9 +253,13 @@ export class MasterClient {
         path,
         options: {
           loadMetadataType: LoadMetadataPType[options.loadMetadata],
-          commonOptions: { syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs },
+          commonOptions: {
+            syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs,
+            isWriteBack: (options.awaitsPersist && this.#settings.isWriteBack) || undefined,
+          },
           accessMode: options.accessBits === undefined ? undefined : bitsToWire(options.accessBits),
           awaitsPersist: options.awaitsPersist,
+          unlessWriteBack: options.unlessWriteBack,
           watch: options.watch,
         },
       },
@@ -302,7 +323,8 @@ export class MasterClient {
     signal: Signal,
     settleMs: number,
   ): Promise<CreatedFile> {
-    const { fileInfo, blockId, quotaLeftBytes, isNamed, isLazy, isPathFree } =
+    const isWriteBack = options.writeType === "ASYNC_THROUGH";
+    const { fileInfo, blockId, quotaLeftBytes, isNamed, isLazy, isPathFree, storesBlocks } =
       await this.#port.unary(
         FILES.CreateFile,
         {
@@ -316,10 +338,11 @@ export class MasterClient {
             isRewrite: options.isRewrite,
             isReplayable: options.isReplayable,
             mode: modeToWire(options.mode),
-            writeType: WritePType[options.writeType],
+            writeType: writeTypeToWire(options.writeType),
+            sendsOnlyBlocks: options.sendsOnlyBlocks || undefined,
             replicationMin: options.replicationMin,
             replicationMax: options.replicationMax,
-            commonOptions: this.#commonOptions(options.ttlMs, options.ttlAction),
+            commonOptions: this.#commonOptions(options.ttlMs, options.ttlAction, isWriteBack),
             xattr: options.xattr ?? new Map(),
             takesBlock: storesOnWorkers(options.writeType),
           },
@@ -332,6 +355,7 @@ export class MasterClient {
       isNamed: isNamed !== false,
       ...(isLazy === true && { isLazy }),
       ...(isPathFree === true && { isPathFree }),
+      ...(storesBlocks === true && { storesBlocks }),
       firstBlockId: blockId ?? null,
       quotaLeftBytes: quotaLeftBytes ?? Infinity,
     };
@@ -379,9 +403,11 @@ export class MasterClient {
           ttl: publication.ttlMs,
           attributes: publication.attributes,
           returnsStatus: publication.returnsStatus,
+          isThrough: options.isThrough || undefined,
+          mayResend: options.mayResend || undefined,
           commonOptions: {
             writtenFileId,
-            ...this.#commonOptions(),
+            ...this.#commonOptions(undefined, undefined, publication.isWriteBack),
             ...operationOf(operationId),
             ...(guard && { guard }),
           },
@@ -404,7 +430,7 @@ export class MasterClient {
 
   /** Has the masters compare the path of a condition with its under store, which must answer. */
   async #compare(seen: SeenPath | undefined, signal: Signal): Promise<void> {
-    if (seen === undefined || !this.#comparesWithStore) return;
+    if (seen === undefined || this.#settings.comparesWithStore === false) return;
     // The change reports a missing path.
     await orNull(this.getStatus(seen.path, { loadMetadata: "ALWAYS" }, signal));
   }

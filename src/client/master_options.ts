@@ -5,7 +5,7 @@
  */
 
 import type { NewAttributes } from "../base/common/posix.ts";
-import type { FileStatus, TtlAction, WriteType, Xattr } from "./file_status.ts";
+import type { EffectiveWriteType, FileStatus, TtlAction, Xattr } from "./file_status.ts";
 import type { Guard } from "./session/guard.ts";
 
 export type CreateDirectoryOptions = {
@@ -27,7 +27,8 @@ export type CreateFileOptions = {
   readonly isReplayable?: boolean;
   readonly mode: number;
   readonly blockSizeBytes: number;
-  readonly writeType: WriteType;
+  readonly writeType: EffectiveWriteType;
+  readonly sendsOnlyBlocks?: boolean;
   readonly replicationMin: number;
   readonly replicationMax: number;
   readonly ttlMs: number;
@@ -41,6 +42,8 @@ export type CreatedFile = {
   readonly isNamed: boolean;
   /** The leader may lose the lease (write/small_files.ts). */
   readonly isLazy?: true;
+  /** The leader can have the file's blocks stored before it publishes the file. */
+  readonly storesBlocks?: true;
   /** See `FileOutStream.wasPathFree`. */
   readonly isPathFree?: true;
   /** Null: the client must ask for it. */
@@ -66,6 +69,8 @@ export type Publication = {
   readonly mode?: number | undefined;
   readonly ttlMs?: number | undefined;
   readonly persistWaitMs?: number;
+  /** Queues the file for its store instead of waiting, unless its bytes were streamed there. */
+  readonly isWriteBack?: boolean;
   /** 32 hexadecimal digits. Of several staged files published with one id, the first counts. */
   readonly operationId?: string | undefined;
   /** Set in the same step if the masters can; the returned status tells. */
@@ -77,6 +82,10 @@ export type CompleteFileOptions = {
   /** Length of the file that the writer stored in the under store; null when it did not. */
   readonly ufsLengthBytes: number | null;
   readonly isAsyncPersist: boolean;
+  /** With `isAsyncPersist`: the store gets the file first, also in a staging directory. */
+  readonly isThrough?: boolean;
+  /** The caller handles ABORTED with the reason RESEND. */
+  readonly mayResend?: boolean;
   /** Delay before the file is persisted; default: none. */
   readonly persistWaitMs?: number;
   /** Version of the file in the under store; "" when the worker gave none. */

@@ -106,6 +106,8 @@ export type StatusOptions = CallOptions & {
    * masters ignore this, so check `persistence`.
    */
   readonly awaitsPersist?: boolean;
+  /** With `awaitsPersist`: not in a staging directory, nor where write-back is chosen. */
+  readonly unlessWriteBack?: boolean;
   /** From `Session.watch`, for callers that cache the status. */
   readonly watch?: { readonly sessionId: bigint; readonly durationMs: number } | undefined;
   /**
@@ -172,13 +174,15 @@ export type CreateFileOptions = CallOptions & {
    */
   readonly persistWaitMs?: number;
   /**
-   * With ASYNC_THROUGH: blocks for which the cache has no room go to the under store, instead of
-   * waiting for room. Default: `alluxio.user.file.ufs.tier.enabled`, false.
+   * Blocks for which the cache has no room go to the under store, instead of waiting for room.
+   * Default: `alluxio.user.file.ufs.tier.enabled`; else true, but false with ASYNC_THROUGH.
    */
   readonly mayOverflow?: boolean;
+  /** With CACHE_THROUGH: the file is uploaded from its cached blocks, as a default write is. */
+  readonly sendsOnlyBlocks?: boolean;
   /**
-   * Asks an S3 store to encrypt the file; see the stream's `encryption`. Turns ASYNC_THROUGH into
-   * CACHE_THROUGH.
+   * Asks an S3 store to encrypt the file; see the stream's `encryption`. Turns the default and
+   * ASYNC_THROUGH into CACHE_THROUGH.
    */
   readonly encryption?: ServerEncryption | undefined;
   readonly xattr?: Xattr;
@@ -254,11 +258,15 @@ export type Timeouts = {
   /** Time for a worker to make a block or an under store file durable. */
   readonly commitMs: number;
   /**
-   * How long to try one worker after another, while all fail, for a new block or for the bytes of
-   * one.
+   * How long a read tries one worker after another, while all fail.
    */
   readonly workerSearchMs: number;
-  /** The same while they refuse because their caches are full; default: `workerSearchMs`. */
+  /**
+   * How long a write waits for a worker that is away, or for its under store. Default:
+   * `workerSearchMs` if that is given, else `callTimeoutMs`.
+   */
+  readonly writeRetryMs: number;
+  /** How long to try workers that refuse because they are full; default: `workerSearchMs`. */
   readonly fullCacheSearchMs?: number;
   /** How long to wait when there is no suitable worker at all, because one may be starting. */
   readonly workerAbsenceMs: number;
@@ -289,7 +297,7 @@ export type DefaultsAtPath = {
    * somebody persists it.
    */
   readonly persistWaitMs?: number;
-  /** Blocks of ASYNC_THROUGH files go to the under store when the cache has no room. */
+  /** As in `CreateFileOptions`. */
   readonly mayOverflow?: boolean;
   /** How old the masters' metadata of the under store may be; -1: any age. */
   readonly syncIntervalMs?: number;

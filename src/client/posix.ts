@@ -8,15 +8,14 @@
 import { RockpoolError } from "../base/common/errors.ts";
 import { parsePath } from "../base/common/path.ts";
 import type { FileType, PosixAttributes, SpecialType } from "../base/common/posix.ts";
-import { WritePType } from "../network/proto/gen/file_system_master.ts";
 import { type PosixResponse, Posix as Service } from "../network/proto/gen/posix.ts";
 import { typeToWire } from "../network/rpc/wire_posix.ts";
 import type { Defaults } from "./built_in.ts";
 import { checked } from "./checked_options.ts";
 import { signalOf } from "./context.ts";
 import { fileStatusOf } from "./decode.ts";
-import type { FileStatus, WriteType } from "./file_status.ts";
-import type { MasterClient } from "./master_client.ts";
+import { type FileStatus, type WriteType, withDelay } from "./file_status.ts";
+import { type MasterClient, writeTypeToWire } from "./master_client.ts";
 import { type CallOptions, STAYS } from "./options.ts";
 import type { Signal } from "./ports.ts";
 
@@ -41,9 +40,11 @@ export class Posix {
    * Makes a hard link. Of all clients that link to one path, exactly one succeeds.
    * @throws RockpoolError ALREADY_EXISTS; with the reason CROSS_MOUNT or TOO_MANY_LINKS
    */
-  async link(existing: string, path: string, options: CallOptions = {}): Promise<FileStatus> {
-    const request = { path: parsePath(existing), dstPath: parsePath(path) };
-    return statusOf(this.#master.operation(Link, request, signalOf(options)));
+  async link(existing: string, path: string, options: Stored = {}): Promise<FileStatus> {
+    const signal = signalOf(checked(options));
+    const { writeType, isWriteBack } = storageOf(options, await this.#defaultsAt(path, signal));
+    const request = { path: parsePath(existing), dstPath: parsePath(path), writeType };
+    return statusOf(this.#master.operation(Link, request, signal, { isWriteBack }));
   }
 
   /** Makes a symbolic link at `path`. @throws RockpoolError ALREADY_EXISTS */
@@ -77,16 +78,17 @@ export class Posix {
   async #make(path: string, node: Node, options: Stored & WithMode): Promise<FileStatus> {
     const signal = signalOf(checked(options));
     const defaults = await this.#defaultsAt(path, signal);
+    const { writeType, isWriteBack } = storageOf(options, defaults);
     const request = {
       path: parsePath(path),
       type: typeToWire(node.type),
       mode: options.mode ?? (node.type === "directory" ? 0o777 : 0o666) & ~defaults.umask,
       linkTarget: node.linkTarget,
       device: node.device,
-      writeType: WritePType[options.writeType ?? defaults.writeType],
+      writeType,
     };
     const ttl = node.type === "directory" ? STAYS : defaults;
-    return statusOf(this.#master.operation(MakeNode, request, signal, ttl));
+    return statusOf(this.#master.operation(MakeNode, request, signal, { ...ttl, isWriteBack }));
   }
 
   /** Combines chmod(2), lchown(2) and utimensat(2), with their rules. */
@@ -100,6 +102,12 @@ export class Posix {
     const request = { path: parsePath(path), mode, owner, group, atime, mtime, madeMs };
     return statusOf(this.#master.operation(SetAttributes, request, signalOf(options)));
   }
+}
+
+function storageOf(options: Stored, defaults: Defaults) {
+  const type = withDelay(options.writeType ?? defaults.writeType, defaults.persistWaitMs);
+  const isWriteBack = type === "ASYNC_THROUGH" || type === "MUST_CACHE";
+  return { writeType: writeTypeToWire(type), isWriteBack };
 }
 
 function timeToWire(time: PosixAttributes["mtime"]) {

@@ -23,6 +23,8 @@ import { masterInquiry } from "./zookeeper_masters.ts";
 
 /** Timeout for calls to masters and workers on behalf of a page. */
 export const CALL_TIMEOUT_MS = 10_000;
+/** An upload costs its client more to repeat than a call, so it waits longer for a worker. */
+export const GATEWAY_WRITE_RETRY_MS = 60_000;
 
 /**
  * A client of the process's own cluster, created on first use, since most processes never need it.
@@ -77,6 +79,7 @@ export class LazyClient {
       tls: dialTls(configuration),
       callTimeoutMs: CALL_TIMEOUT_MS,
       ...this.#options,
+      timeouts: { writeRetryMs: GATEWAY_WRITE_RETRY_MS, ...this.#options.timeouts },
       defaults: {
         ...(blockSizeBytes !== undefined && { blockSizeBytes }),
         ...(mayOverflow !== undefined && { mayOverflow }),

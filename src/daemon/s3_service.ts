@@ -20,7 +20,7 @@ import type { OtherPages, S3GatewayEvent } from "../front_ends/s3/gateway.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import type { OwnPort } from "./own_ports.ts";
-import { LazyClient } from "./process_web.ts";
+import { GATEWAY_WRITE_RETRY_MS, LazyClient } from "./process_web.ts";
 
 /** Time limit for a call to the masters. Clients repeat what fails, and give up after a minute. */
 const CALL_TIMEOUT_MS = 20_000;
@@ -57,6 +57,7 @@ export function clientOf(
       ...(!configuration.get(UserKeys.passiveCacheEnabled) && { cachesPassively: false }),
     },
     callTimeoutMs: CALL_TIMEOUT_MS,
+    timeouts: { writeRetryMs: GATEWAY_WRITE_RETRY_MS },
     comparesWithStore: false, // the gateway compares when it looks at an object
     writeType: configuration.get(S3Keys.s3WriteType),
   });

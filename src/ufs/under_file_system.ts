@@ -90,6 +90,10 @@ export type UfsStaging = {
   readonly encryption?: UfsEncryption | undefined;
   /** The caller sends a small object itself, so that may be larger than one in a receipt. */
   readonly isHeld?: boolean;
+  /** A writer waits for it, so its requests are repeated while the store is away. */
+  readonly outlastsOutage?: boolean | undefined;
+  /** Called when an upload that is bound to its target has begun. It has no parts yet. */
+  readonly onBegun?: ((upload: StagedUpload) => void) | undefined;
   /** Fails an upload that is bound to its target, and no other. */
   readonly obsolete?: AbortSignal | undefined;
 };
@@ -414,6 +418,8 @@ export interface Objects {
    * @throws RockpoolError FAILED_PRECONDITION when it lacks calls that safe changes need
    */
   requireSafeChanges(): Promise<void>;
+  /** Whether the store is known to refuse a PUT that must not replace an object. */
+  refusesTakenNames(): Promise<boolean>;
   /** Stages an object so that `publish` need not copy it. */
   stage(stagingPath: string, options: UfsStaging): UfsStagingWriter;
   /**

@@ -110,7 +110,7 @@ export class Connection {
   constructor(masters: readonly string[], user: string, callTimeoutMs: number) {
     const auth = { kind: "simple", user } as const;
     const port = connectMasters({ addresses: masters, auth, callTimeoutMs });
-    this.master = new MasterClient(port, undefined, false);
+    this.master = new MasterClient(port, { comparesWithStore: false });
     this.#files = FileSystem.connect({
       masters,
       user,

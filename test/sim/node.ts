@@ -22,6 +22,7 @@ import { ReplicatedJournal } from "../../src/consensus/journal/replicated_journa
 import { JournalCore } from "../../src/consensus/journal/thread/journal_thread.ts";
 import type { ApplyResult } from "../../src/master/commands/apply.ts";
 import { createMasterState, type MasterState } from "../../src/master/commands/state_machine.ts";
+import { NO_WORKERS } from "../../src/master/leader/writes/workers_fixture.ts";
 import {
   createFileSystemMaster,
   type NamespaceServices,
@@ -266,8 +267,9 @@ export class MasterProcess {
         locationsOf: (id) => late.blocks?.locationsOf(id) ?? [],
         blocksRemoved: (ids) => late.blocks?.blocksRemoved(ids),
       },
+      workers: NO_WORKERS,
       world: mainWorld,
-      options: { rootUfsUri: "/", rootOwner: "root", rootGroup: "root" },
+      options: { rootUfsUri: "/", rootOwner: "root", rootGroup: "root", writesBack: () => true },
       onEvent: () => {},
     });
     this.blocks = createBlockMaster({

@@ -12,6 +12,7 @@ import {
   oneOf,
   POSITIVE_DURATION,
   STRING,
+  unsetKeySpec,
 } from "./key_spec.ts";
 
 const POLICIES = [
@@ -26,11 +27,13 @@ const POLICIES = [
 ];
 
 export const UserKeys = {
-  writeType: keySpec(
+  writeType: unsetKeySpec(
     "alluxio.user.file.writetype.default",
     oneOf(["MUST_CACHE", "TRY_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH", "NONE"]),
-    "ASYNC_THROUGH",
-    { scope: "CLIENT", doc: "Where new bytes go: workers, the under store, or both" },
+    {
+      scope: "CLIENT",
+      doc: "Where new bytes go. Unset: to a worker, and to the under store before the write succeeds. ASYNC_THROUGH is write-back",
+    },
   ),
   readType: keySpec(
     "alluxio.user.file.readtype.default",
@@ -54,15 +57,6 @@ export const UserKeys = {
     scope: "MASTER",
     doc: "Java clients read cached files through their local worker, even with passive caching off; can be set for a path",
   }),
-  conflictPolicy: keySpec(
-    "rockpool.user.file.conflict.policy",
-    oneOf(["AUTO", "RENAME", "RETRY"]),
-    "AUTO",
-    {
-      scope: "CLIENT",
-      doc: "For a file whose name others have taken in the under store; AUTO renames it where absence is cached",
-    },
-  ),
   metadataLoadType: keySpec(
     "alluxio.user.file.metadata.load.type",
     oneOf(["ONCE", "ALWAYS", "NEVER"]),
@@ -89,7 +83,7 @@ export const UserKeys = {
   }),
   ufsTierEnabled: keySpec("alluxio.user.file.ufs.tier.enabled", BOOLEAN, "false", {
     scope: "CLIENT",
-    doc: "With ASYNC_THROUGH, write blocks to the under store when the cache has no room, instead of waiting",
+    doc: "Write blocks to the under store when the cache has no room, instead of waiting. Unless it is set, Rockpool's clients do so for default writes",
   }),
   replicationMin: keySpec("alluxio.user.file.replication.min", INTEGER, "0", {
     scope: "CLIENT",

@@ -136,6 +136,11 @@ export class Semaphores<K> {
     return this.#ofKeys.get(key)?.semaphore.waitingCount ?? 0;
   }
 
+  /** Whether a further task would have to wait. */
+  isFull(key: K): boolean {
+    return (this.#ofKeys.get(key)?.taskCount ?? 0) >= this.#count;
+  }
+
   /** A key takes memory only while it has tasks. */
   async run<R>(key: K, work: () => Promise<R>, signal?: AbortSignal | null): Promise<R> {
     const entry = this.#ofKeys.get(key) ?? { semaphore: new Semaphore(this.#count), taskCount: 0 };

@@ -16,7 +16,13 @@ import { type BeginEditResponse, FileEdits } from "../../network/proto/gen/edits
 import type { Defaults } from "../built_in.ts";
 import { type ClientContext, signalOf } from "../context.ts";
 import { fileStatusOf } from "../decode.ts";
-import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
+import {
+  type EffectiveWriteType,
+  type FileStatus,
+  storesInUfs,
+  type WriteType,
+  withDelay,
+} from "../file_status.ts";
 import type { CallOptions } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { COPIES_MAX } from "../write/copied_write.ts";
@@ -25,7 +31,7 @@ import { type Change, rangesOf } from "./change.ts";
 import { type Derivation, deriveBlock } from "./derived_blocks.ts";
 
 export type EditOptions = CallOptions & {
-  /** Write-through types wait until the whole file is in the under store again. */
+  /** The default and write-through types wait until the under store has the whole file again. */
   readonly writeType?: WriteType;
   /** In place of the default. Negative: a file that is neither persisted nor queued stays so. */
   readonly persistWaitMs?: number;
@@ -51,7 +57,7 @@ export class FileEdit {
   readonly #context: ClientContext;
   readonly #change: Change;
   readonly #signal: Signal;
-  readonly #writeType: WriteType;
+  readonly #writeType: EffectiveWriteType;
   readonly #defaults: Defaults;
   readonly #persistWaitMs: number;
   readonly #hasSpareReplica: boolean;
@@ -72,7 +78,10 @@ export class FileEdit {
     this.#signal = signalOf(options);
     this.#defaults = options.defaults;
     this.#persistWaitMs = options.persistWaitMs ?? options.defaults.persistWaitMs;
-    this.#writeType = options.writeType ?? options.defaults.writeType;
+    this.#writeType = withDelay(
+      options.writeType ?? options.defaults.writeType,
+      this.#persistWaitMs,
+    );
     this.#hasSpareReplica = options.hasSpareReplica === true;
     this.#ifRevision = options.ifRevision;
   }
@@ -91,7 +100,9 @@ export class FileEdit {
         await this.#beforeRetry(grant, error);
         continue;
       }
-      if (storesInUfs(this.#writeType)) await this.#persist(grant).catch(notPersisted);
+      const isDefault = this.#writeType === "DEFAULT";
+      if (isDefault || storesInUfs(this.#writeType))
+        await this.#persist(grant, isDefault).catch(notPersisted);
       const { baseLengthBytes: offsetBytes, baseRevision, revision } = grant;
       return { status: this.#file, offsetBytes, baseRevision, revision };
     }
@@ -116,7 +127,8 @@ export class FileEdit {
 
   async #write(grant: BeginEditResponse): Promise<void> {
     const context = this.#context;
-    const durable = this.#writeType === "ASYNC_THROUGH" ? this.#defaults.replicationDurable : 1;
+    const isQueued = this.#writeType === "ASYNC_THROUGH" || this.#writeType === "DEFAULT";
+    const durable = isQueued ? this.#defaults.replicationDurable : 1;
     const known = this.#hasSpareReplica ? await context.workers.list(this.#signal) : [];
     const leastCount = known.filter(({ isLive }) => isLive).length > 1 ? 2 : 1;
     const derivation = {
@@ -125,6 +137,7 @@ export class FileEdit {
       change: this.#change,
       baseLengthBytes: grant.baseLengthBytes,
       replicaCount: Math.min(COPIES_MAX, Math.max(leastCount, this.#file.replicationMin, durable)),
+      mayOverflow: this.#writeType === "DEFAULT" && this.#defaults.mayOverflow !== false,
       signal: this.#signal,
     };
     const renew = () => context.inBackground(context.master.operation(Renew, grant, null));
@@ -145,8 +158,9 @@ export class FileEdit {
     if (fileInfo !== undefined) this.#file = fileStatusOf(fileInfo);
   }
 
-  async #persist(grant: BeginEditResponse): Promise<void> {
-    const { fileInfo } = await this.#context.master.operation(Persist, grant, this.#signal);
+  async #persist({ fileId, revision }: BeginEditResponse, unlessWriteBack = false): Promise<void> {
+    const request = { fileId, revision, unlessWriteBack };
+    const { fileInfo } = await this.#context.master.operation(Persist, request, this.#signal);
     if (fileInfo !== undefined) this.#file = fileStatusOf(fileInfo);
   }
 
@@ -164,12 +178,12 @@ export class FileEdit {
 
 /** For how long an edit is repeated after an error. */
 function retryMsOf({ timeouts }: ClientContext, { status }: RockpoolError): number {
-  const { workerSearchMs, workerAbsenceMs } = timeouts;
+  const { writeRetryMs, workerAbsenceMs } = timeouts;
   switch (status) {
     case "UNAVAILABLE":
     case "DEADLINE_EXCEEDED":
     case "ABORTED":
-      return workerSearchMs;
+      return writeRetryMs;
     case "NOT_FOUND": // the edit has expired, or the file is gone: the next attempt tells
     case "OUT_OF_RANGE":
     case "ALREADY_EXISTS":

@@ -4,7 +4,7 @@
  */
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { parsePath } from "../../base/common/path.ts";
-import type { FileStatus, WriteType } from "../file_status.ts";
+import type { EffectiveWriteType, FileStatus } from "../file_status.ts";
 import type { MasterClient } from "../master_client.ts";
 import type { WrittenBlock } from "../master_options.ts";
 
@@ -31,11 +31,11 @@ async function lastBlockOf(
 export async function completeAbandoned(
   master: MasterClient,
   file: FileStatus,
-  { newPath, writeType }: { readonly newPath: string; readonly writeType: WriteType },
+  { newPath, writeType }: { readonly newPath: string; readonly writeType: EffectiveWriteType },
 ): Promise<boolean> {
   const lastBlock = await lastBlockOf(master, file);
   if (lastBlock === null) return false;
-  const publication = { path: parsePath(newPath), isOverwrite: false };
+  const publication = { path: parsePath(newPath), isOverwrite: false, isWriteBack: true };
   const isAsyncPersist = writeType !== "MUST_CACHE";
   await master.completeFile(
     file,

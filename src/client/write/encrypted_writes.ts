@@ -8,7 +8,7 @@ import {
   SSE_S3,
   usesKms,
 } from "../../base/common/encryption.ts";
-import type { FileStatus, WriteType } from "../file_status.ts";
+import type { EffectiveWriteType, FileStatus } from "../file_status.ts";
 
 /** Other stores have no such encryption, and the stream reports none. */
 const TAKES_ENCRYPTION = /^(s3[an]?|oss|cosn?|obs):/i;
@@ -19,9 +19,13 @@ export type EncryptionOutcome = {
   readonly algorithm: string | null;
 };
 
-/** Only the writer knows the encryption, so it cannot leave the upload to the background. */
-export function writeTypeWith(asked: ServerEncryption | undefined, usual: WriteType): WriteType {
-  return asked !== undefined && usual === "ASYNC_THROUGH" ? "CACHE_THROUGH" : usual;
+/** Only the writer knows the encryption, so it cannot leave the upload to the leader. */
+export function writeTypeWith(
+  asked: ServerEncryption | undefined,
+  usual: EffectiveWriteType,
+): EffectiveWriteType {
+  const isFromCache = usual === "ASYNC_THROUGH" || usual === "DEFAULT";
+  return asked !== undefined && isFromCache ? "CACHE_THROUGH" : usual;
 }
 
 /**

@@ -16,7 +16,7 @@ import { settlesWithin, within } from "../../base/world/waiting.ts";
 import { checked } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import { type Patch, patchChange } from "../edit/change.ts";
-import type { FileStatus, WriteType } from "../file_status.ts";
+import { type EffectiveWriteType, type FileStatus, storesInUfs } from "../file_status.ts";
 import type { CreatedFile, Publication } from "../master_options.ts";
 import type { Signal } from "../ports.ts";
 import { closed, mayBeThere } from "./closed.ts";
@@ -38,7 +38,9 @@ export type FileFate = "writing" | "complete" | "removed" | "unknown";
  * Emits `finish` when the file is complete and as durable as its write type promises.
  */
 export class FileOutStream extends Writable {
-  readonly writeType: WriteType;
+  readonly writeType: EffectiveWriteType;
+  /** Whether the under store gets the file before it is published. */
+  readonly isStoredFirst: boolean;
   /** For a staged file: whether the masters have said at its creation that nothing had its path. */
   readonly wasPathFree: boolean;
   #status: FileStatus;
@@ -64,6 +66,7 @@ export class FileOutStream extends Writable {
     if (blockSizeBytes <= 0)
       throw new RockpoolError("INTERNAL", `The master gave ${path} no block size`);
     this.writeType = options.writeType;
+    this.isStoredFirst = created.storesBlocks === true || storesInUfs(options.writeType);
     this.wasPathFree = created.isPathFree === true;
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
@@ -86,6 +89,11 @@ export class FileOutStream extends Writable {
     return this.#writer.encryption;
   }
 
+  /** Whether its bytes go to the under store in a stream, instead of from the cache. */
+  get isStreamed(): boolean {
+    return this.#writer.isStreamed;
+  }
+
   /** Number of bytes accepted so far. */
   get lengthBytes(): number {
     return this.#writer.lengthBytes;
@@ -95,8 +103,8 @@ export class FileOutStream extends Writable {
    * Completes the file and gives it its name in one atomic step, and ends the stream. After a
    * rejection the bytes stay staged: call it again, or `destroy` the stream.
    *
-   * A write-through of over 64 KiB to a bucket is bound to its first path. Another `path` works
-   * only while that one is free, and the bytes are lost if the store refuses the move.
+   * A file of over 1 MiB that is streamed to a bucket is bound to its first path. Another `path`
+   * works only while that one is free, and the bytes are lost if the store refuses the move.
    * @returns the file's status if `returnsStatus` is set and it still exists
    * @throws RockpoolError ALREADY_EXISTS; ABORTED for `ifUnchanged`; NOT_FOUND when the directory
    * is missing or the lease was revoked
@@ -121,7 +129,7 @@ export class FileOutStream extends Writable {
   /**
    * Changes written bytes, such as a header, once and after the last write. The patch becomes
    * visible with the file, and cannot extend it. A failure destroys the stream.
-   * @returns false, and changes nothing, for a write-through
+   * @returns false, and changes nothing, if the file is streamed to the under store
    */
   async amend(patch: Patch): Promise<boolean> {
     const change = patchChange(patch);
@@ -215,7 +223,7 @@ export class FileOutStream extends Writable {
 
   #complete(publication: Publication): Promise<FileStatus | null> {
     const completion = this.#writer.ending(async () => {
-      await this.#writer.sendRest();
+      await this.#writer.sendLast();
       if (this.destroyed) throw new RockpoolError("CANCELLED", `${this.status.path} was given up`);
       this.#isCompleting = true;
       await Promise.all([this.#writer.seal(), this.#change]);

@@ -1,27 +1,38 @@
 /**
  * Writes the bytes of a file to the places that its write type names, and completes it.
  *
- * They go to workers in blocks, to the under store through a worker, or both. Then one worker does
- * both with the same bytes, if it may have the block. Bytes are sent when a chunk is full,
- * or at the end. A block is committed as soon as it is full, while the next one fills. Memory: one
- * chunk, what `worker_write.ts` keeps, and the id of each block.
+ * They go to workers in blocks, in a stream for the under store, or both. Then one worker does both
+ * with the same bytes, if it may have the block. Without a stream, the leader has the blocks
+ * stored: a default write before it is published, and write-back afterwards.
+ *
+ * Bytes are sent when a chunk is full, or at the end. A block is committed as soon as it is full,
+ * while the next one fills. Memory: one chunk, what `worker_write.ts` keeps, and the id of each
+ * block.
  * @module
  */
 
+import { backoffMs } from "../../base/common/backoff.ts";
 import type { ServerEncryption } from "../../base/common/encryption.ts";
-import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
+import { mark } from "../../base/common/marks.ts";
 import { parentOf, parsePath } from "../../base/common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../base/common/quota_error.ts";
 import { decodeReceipt } from "../../base/common/staging.ts";
 import { formatSize } from "../../base/common/units.ts";
 import { blocksForgotten } from "../../base/common/written_file_error.ts";
-import { throwIfAborted } from "../../base/world/waiting.ts";
+import { retry, throwIfAborted } from "../../base/world/waiting.ts";
+import type { Payload } from "../../data_plane/payload.ts";
 import type { WriteRequestCommandInit } from "../../network/proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
 import type { Change } from "../edit/change.ts";
 import { amend } from "../edit/file_edit.ts";
-import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
+import {
+  type EffectiveWriteType,
+  type FileStatus,
+  storesInUfs,
+  storesOnWorkers,
+} from "../file_status.ts";
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
 import { workerForWrite } from "../workers/block_policy.ts";
 import { Chunk } from "./chunk_memory.ts";
@@ -34,24 +45,28 @@ import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
 
 export type WriteOptions = {
-  readonly writeType: WriteType;
+  readonly writeType: EffectiveWriteType;
   /**
    * Delay before an ASYNC_THROUGH file is persisted; negative: only when it is renamed or somebody
    * persists it.
    */
   readonly persistWaitMs: number;
-  /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no space. */
-  readonly mayOverflow?: boolean;
-  /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
+  /** As in `CreateFileOptions`. */
+  readonly mayOverflow?: boolean | undefined;
+  /** Whether a CACHE_THROUGH file of any length is stored from its blocks. */
+  readonly sendsOnlyBlocks?: boolean;
+  /** Copies of each block of a default or ASYNC_THROUGH file, if that is more than its minimum. */
   readonly replicationDurable?: number;
   readonly encryption?: ServerEncryption | undefined;
 };
+
+const RETRY = { minMs: 20, maxMs: 1000 };
 
 /** One call at a time. */
 export class FileWriter {
   readonly #context: ClientContext;
   readonly #file: FileStatus;
-  readonly #writeType: WriteType;
+  readonly #writeType: EffectiveWriteType;
   readonly #persistWaitMs: number;
   #mayOverflow: boolean;
   /** Workers that get each block. */
@@ -59,7 +74,12 @@ export class FileWriter {
   /** The fewest that have committed one. */
   #fewestCount = Infinity;
   readonly #cancelled = new AbortController();
-  readonly #ufs: PlacedWrite | null;
+  /** The stream for the under store. */
+  #ufs: PlacedWrite | null;
+  /** Whether the leader can store the file from its blocks before it publishes it. */
+  readonly #storesBlocks: boolean;
+  /** All bytes of a small file of that kind, in case its worker is lost. */
+  #onlyChunk: Payload | null = null;
   readonly #written: WrittenBlocks;
   /** The current block, if it has a stream of its own. */
   #block: CopiedWrite | null = null;
@@ -108,25 +128,49 @@ export class FileWriter {
     this.#isUnnamed = !created.isNamed;
     this.#written = new WrittenBlocks(context);
     this.#writeType = writeType;
-    this.#persistWaitMs = options.persistWaitMs;
-    this.#mayOverflow = options.mayOverflow === true && writeType === "ASYNC_THROUGH";
-    const durable = writeType === "ASYNC_THROUGH" ? (options.replicationDurable ?? 1) : 1;
+    this.#persistWaitMs = storesInUfs(writeType) ? 0 : options.persistWaitMs;
+    this.#storesBlocks = created.storesBlocks === true && options.encryption === undefined;
+    this.#mayOverflow =
+      writeType === "DEFAULT"
+        ? options.mayOverflow !== false
+        : writeType === "ASYNC_THROUGH" && options.mayOverflow === true;
+    const durable = writeType === "MUST_CACHE" ? 1 : (options.replicationDurable ?? 1);
     const wantedCount = Math.min(COPIES_MAX, Math.max(1, file.replicationMin, durable));
     // Bytes that the under store has are safe, so the leader may take its time with their copies.
     this.#copyCount = storesInUfs(writeType) ? 1 : wantedCount;
     this.#isCaching = storesOnWorkers(writeType);
     this.#isSpareOnly = !this.#isCaching;
-    this.#ufs = storesInUfs(writeType)
-      ? new PlacedWrite(context, {
-          what: `${file.path} in the under store`,
-          command: ufsFileCommand(file, options.encryption),
-          spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
-          isSpaceOptional: true,
-          isExtra: false,
-          isSpareOnly: this.#isSpareOnly,
-          signal: this.#cancelled.signal,
-        })
-      : null;
+    this.#ufs = storesInUfs(writeType) ? this.#newStream() : null;
+    if (options.sendsOnlyBlocks === true) this.#doWithoutStream();
+  }
+
+  #newStream(): PlacedWrite {
+    const file = this.#file;
+    return new PlacedWrite(this.#context, {
+      what: `${file.path} in the under store`,
+      command: ufsFileCommand(file, this.#encryption),
+      spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
+      isSpaceOptional: true,
+      isExtra: false,
+      isSpareOnly: this.#isSpareOnly,
+      signal: this.#cancelled.signal,
+    });
+  }
+
+  /** Leaves a CACHE_THROUGH file to the leader, if that can store it. Precedes the first chunk. */
+  #doWithoutStream(): void {
+    if (this.#writeType !== "CACHE_THROUGH" || !this.#storesBlocks) return;
+    this.#ufs = null;
+    this.#mayOverflow = true;
+  }
+
+  get isStreamed(): boolean {
+    return this.#ufs !== null;
+  }
+
+  /** Whether the store gets the file from its blocks, which must stay in the cache until then. */
+  get #isStoredFromBlocks(): boolean {
+    return this.#ufs === null && this.#writeType !== "MUST_CACHE";
   }
 
   get lengthBytes(): number {
@@ -180,12 +224,21 @@ export class FileWriter {
     this.#lengthBytes += bytes.length;
   }
 
-  /** Sends the bytes that wait for a full chunk. */
-  async sendRest(): Promise<void> {
+  /** Like `sendRest`, when no bytes follow. */
+  sendLast(): Promise<void> {
+    const isSmall = this.#sentBytes === 0 && this.#sealed === null && this.#storesBlocks;
+    // A stream would pass a small file on to the leader.
+    if (isSmall) this.#doWithoutStream();
+    return this.sendRest(isSmall && this.#ufs === null);
+  }
+
+  /** Sends the bytes that wait for a full chunk. @param isKept they are all, and are kept */
+  async sendRest(isKept = false): Promise<void> {
     const next = this.#chunk;
     this.#chunk = null;
     using payload = next && (await next.take());
     if (payload === null) return;
+    if (isKept && !this.#cancelled.signal.aborted) this.#onlyChunk = payload.slice();
     if (this.#sentBytes === this.#cachedBytesMax) {
       await this.#cache(async () => this.#commit?.done);
       this.#isCaching = false;
@@ -249,7 +302,7 @@ export class FileWriter {
    */
   ending<T>(work: () => Promise<T>): Promise<T> {
     if (this.#sentBytes > 0) return work();
-    const mountId = this.#ufs === null ? null : this.#file.mountId;
+    const mountId = this.#ufs === null && !this.#storesBlocks ? null : this.#file.mountId;
     return this.#context.smallFileSlots.run(mountId, work, this.#cancelled.signal);
   }
 
@@ -296,7 +349,10 @@ export class FileWriter {
     await this.sendRest();
     await this.#cache(() => this.#commitBlock());
     if (this.#lengthBytes > 0) this.#sealed ??= this.#seal(false);
-    await this.#sealed;
+    // A stream that its store has refused takes nothing from the blocks, which are checked below.
+    await this.#sealed?.catch((error: unknown) => {
+      if (this.#ufs === null || !isRockpoolError(error)) throw error;
+    });
     const receipt = this.#ufs?.contentHash ?? "";
     const keptBytes = Math.min(this.#lengthBytes, this.#cachedBytesMax);
     return {
@@ -308,26 +364,67 @@ export class FileWriter {
   /** Completes a sealed file. Can be repeated after a rejection. */
   async complete(publication: Publication): Promise<FileStatus | null> {
     invariant(this.#sealed !== null, "a file is sealed before it is completed");
-    const { persistWaitMs = this.#persistWaitMs, path = this.#file.path } = publication;
+    let failingSinceMs: number | undefined;
+    const retries = {
+      attemptsMax: Infinity,
+      delayMs: (attempt: number) => backoffMs(attempt, RETRY),
+      signal: this.#cancelled.signal,
+      retryIf: async (error: unknown) => {
+        if (this.#ufs !== null || !hasReason(error, "RESEND")) return false;
+        failingSinceMs ??= performance.now();
+        await this.#afterFailedUpload(error, failingSinceMs);
+        return true;
+      },
+    };
+    const status = await retry(retries, () => this.#publish(publication));
+    this.#releaseOnlyChunk();
+    if (this.#fewestCount < this.#copyCount)
+      warnOfFewerCopies(publication.path ?? this.#file.path, this.#fewestCount, this.#copyCount);
+    return status;
+  }
+
+  #publish(given: Publication): Promise<FileStatus | null> {
+    const isWriteBack = given.isWriteBack === true || this.#writeType === "ASYNC_THROUGH";
+    const isThrough = storesInUfs(this.#writeType);
+    const persistWaitMs = isThrough ? 0 : (given.persistWaitMs ?? this.#persistWaitMs);
     const options = {
       ufsLengthBytes: this.#ufs === null ? null : this.#lengthBytes,
-      isAsyncPersist: this.#writeType === "ASYNC_THROUGH" && persistWaitMs >= 0,
+      isAsyncPersist: this.#isStoredFromBlocks && persistWaitMs >= 0,
+      isThrough: isThrough && !isWriteBack,
+      mayResend: this.#isStoredFromBlocks,
       persistWaitMs,
       contentHash: this.#ufs?.contentHash ?? "",
       lastBlock: this.#lastBlock,
       lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? this.#lastBlockWorkerId,
       writtenBytes: this.#lengthBytes,
       revision: this.#revision,
-      publication,
+      publication: { ...given, isWriteBack },
     };
-    const status = await this.#context.master.completeFile(
-      this.#file,
-      options,
-      this.#cancelled.signal,
-    );
-    if (this.#fewestCount < this.#copyCount)
-      warnOfFewerCopies(path, this.#fewestCount, this.#copyCount);
-    return status;
+    return this.#context.master.completeFile(this.#file, options, this.#cancelled.signal);
+  }
+
+  /**
+   * A file of one chunk is streamed to any worker instead. Another one waits for its workers.
+   * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when the time is over
+   */
+  async #afterFailedUpload(cause: unknown, sinceMs: number): Promise<void> {
+    if (this.#onlyChunk !== null) {
+      mark("write.streamedInstead");
+      this.#lastBlockWorkerId = null;
+      this.#ufs = this.#newStream();
+      await this.#ufs.write(new Chunk(this.#onlyChunk));
+      return this.#ufs.close();
+    }
+    await this.#requireBlocks();
+    const leftMs = sinceMs + this.#context.timeouts.writeRetryMs - performance.now();
+    if (leftMs > 0) return this.#context.onRetry?.(cause, Date.now() + leftMs);
+    const remedy = "Check the under store, and write the file again";
+    throw new RockpoolError("UNAVAILABLE", messageOf(cause), remedy, { cause, reason: "RESEND" });
+  }
+
+  #releaseOnlyChunk(): void {
+    this.#onlyChunk?.release();
+    this.#onlyChunk = null;
   }
 
   async #requireBlocks(): Promise<void> {
@@ -337,6 +434,7 @@ export class FileWriter {
   cancel(): void {
     this.#cancelled.abort();
     this.#chunk?.release();
+    this.#releaseOnlyChunk();
     this.#ufs?.cancel();
     this.#cancelBlocks();
   }
@@ -401,7 +499,7 @@ export class FileWriter {
     this.#blockIds.push(id);
     return blockCommand(id, {
       spaceBytes: this.#file.blockSizeBytes,
-      isPinned: this.#writeType === "ASYNC_THROUGH",
+      isPinned: this.#isStoredFromBlocks,
       mayOverflow: this.#mayOverflow,
       // A file that is not queued for its store may stay for long, so it gets a block file.
       namesWorker: this.#copyCount === 1 && this.#persistWaitMs >= 0,

@@ -53,6 +53,7 @@ export class WorkerWrite {
   readonly #ended: Promise<void>;
   readonly #context: ClientContext;
   readonly #where: string;
+  readonly #stallMs: number;
   #failure: unknown = null;
   #isFinished = false;
   #lengthBytes = 0;
@@ -63,7 +64,11 @@ export class WorkerWrite {
     context: ClientContext,
     where: string,
     call: BidiCall<WriteMessageInit, WriteResponse>,
+    { type }: WriteRequestCommandInit,
   ) {
+    const { streamStallMs, writeRetryMs } = context.timeouts;
+    // A worker takes no bytes for a store that is away.
+    this.#stallMs = Math.max(streamStallMs, type === RequestType.UFS_FILE ? writeRetryMs : 0);
     this.#context = context;
     this.#where = where;
     this.#call = call;
@@ -83,7 +88,7 @@ export class WorkerWrite {
     context.onTransfer?.();
     // No signal: the file's stream must end an aborted write through `cancel` below.
     const call = await context.workerPort.bidi(address, writeBlockShape, null);
-    const write = new WorkerWrite(context, addressKey(address), call);
+    const write = new WorkerWrite(context, addressKey(address), call, command);
     // Whatever happens to the stream, the worker commits nothing before `close` says so.
     call.send({
       command,
@@ -114,7 +119,7 @@ export class WorkerWrite {
   }
 
   async #drain(): Promise<void> {
-    await this.#limited(this.#call.drained(), this.#context.timeouts.streamStallMs, "Sending");
+    await this.#limited(this.#call.drained(), this.#stallMs, "Sending");
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -384,8 +389,9 @@ export class PlacedWrite {
 
   /** Until when workers that have failed are tried again. */
   #searchEnd(failure: unknown): number {
-    const { workerSearchMs, fullCacheSearchMs = workerSearchMs } = this.#context.timeouts;
-    if (!isRockpoolError(failure, "RESOURCE_EXHAUSTED")) return performance.now() + workerSearchMs;
+    const { timeouts } = this.#context;
+    const { writeRetryMs, fullCacheSearchMs = timeouts.workerSearchMs } = timeouts;
+    if (!isRockpoolError(failure, "RESOURCE_EXHAUSTED")) return performance.now() + writeRetryMs;
     return performance.now() + (this.#placement.isExtra ? 0 : fullCacheSearchMs);
   }
 
@@ -439,15 +445,19 @@ export class PlacedWrite {
   /** A worker that has not failed. Waits for one when there is none. */
   async #place(deadlineMs: number, last: unknown): Promise<WorkerNetAddress> {
     const { spaceBytes, isSpaceOptional, signal } = this.#placement;
-    const absentUntilMs = performance.now() + this.#context.timeouts.workerAbsenceMs;
+    const unsuitedUntilMs = performance.now() + this.#context.timeouts.workerAbsenceMs;
     for (;;) {
       throwIfAborted(signal);
       if (this.#isCancelled) throw this.#cancelled();
       const address = await this.#choose(spaceBytes, isSpaceOptional);
       if (address !== null) return address;
-      const limitMs = this.#failed.size === 0 ? absentUntilMs : deadlineMs;
-      if (performance.now() >= limitMs) throw this.#noWorker(last);
-      if (last !== null) this.#context.onRetry?.(last, Date.now() + limitMs - performance.now());
+      // The masters list no worker that is restarting. Those that are too small stay so.
+      const isAway = (await this.#context.workers.list(signal)).length === 0;
+      const limitMs = this.#failed.size === 0 && !isAway ? unsuitedUntilMs : deadlineMs;
+      const reason = last ?? (isAway ? NO_WORKER : null);
+      if (performance.now() >= limitMs) throw this.#noWorker(reason);
+      if (reason !== null)
+        this.#context.onRetry?.(reason, Date.now() + limitMs - performance.now());
       // All workers have failed once. A restarted one may work now, and a full one may have space
       // after a pause.
       this.#failed.clear();
@@ -468,6 +478,7 @@ export class PlacedWrite {
   }
 }
 
+const NO_WORKER = new RockpoolError("UNAVAILABLE", "No worker is running", "Start a worker");
 const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id: -1n };
 const OVERFLOWING_ALONG = {
   type: RequestType.ALLUXIO_BLOCK,

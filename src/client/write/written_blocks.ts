@@ -51,7 +51,7 @@ export class WrittenBlocks {
    * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when its worker stays away
    */
   async require(path: string, signal: Signal): Promise<void> {
-    const untilMs = performance.now() + this.#context.timeouts.workerSearchMs;
+    const untilMs = performance.now() + this.#context.timeouts.writeRetryMs;
     const holders = [...this.#holders.values()];
     const find = (holder: Holder) => this.#find(holder, path, untilMs, signal);
     // While one worker is waited for, another may lose its blocks.

@@ -28,7 +28,7 @@ import { type DaemonContext, machineName, processCredentials } from "../daemon.t
 import { masterInquiry } from "../zookeeper_masters.ts";
 
 /** Properties of a path that the masters read themselves. */
-const READ_BY_MASTERS = [UserKeys.negativeCache, UserKeys.conflictPolicy, UserKeys.relaysJavaReads];
+const READ_BY_MASTERS = [UserKeys.negativeCache, UserKeys.relaysJavaReads];
 
 /**
  * @throws RockpoolError INVALID_ARGUMENT when clients ignore the property, or the value is invalid

@@ -31,6 +31,7 @@ import { LoadJobs } from "../../master/leader/replication/load_jobs.ts";
 import { ReplicationKeeper } from "../../master/leader/replication/replication_keeper.ts";
 import { NamespaceReplicationTargets } from "../../master/leader/replication/replication_targets.ts";
 import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
+import type { Workers } from "../../master/leader/writes/uploaders.ts";
 import {
   createFileSystemMaster,
   FIRST_ID_CHOICES,
@@ -161,7 +162,7 @@ function createNamespace(
   journal: ReplicatedJournal<ApplyResult>,
   state: MasterState,
   late: LateParts,
-  control: WorkerControlClient,
+  { control, health }: Pick<Workers, "health"> & { readonly control: WorkerControlClient },
 ): NamespaceServices {
   return createFileSystemMaster({
     journal,
@@ -171,6 +172,7 @@ function createNamespace(
       locationsOf: (blockId) => late.blocks?.locationsOf(blockId) ?? [],
       blocksRemoved: (blockIds) => late.blocks?.blocksRemoved(blockIds),
     },
+    workers: { control, health, workers: () => late.blocks?.workers() ?? [] },
     findReceipt(fileId) {
       const workers = late.blocks?.workers().filter(({ isLive }) => isLive) ?? [];
       return control.findReceipt(
@@ -191,7 +193,7 @@ function createNamespace(
       firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
-      conflictPolicy: () => live.get(UserKeys.conflictPolicy),
+      writesBack: () => live.get(UserKeys.writeType) === "ASYNC_THROUGH",
       cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
       signsGrants: doWorkersCheckUsers(configuration),
@@ -296,8 +298,9 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const journalTimes = new JournalTimes();
   const journal = openJournal(context, place, state, condition, journalTimes);
   const control = new WorkerControlClient(processCredentials(configuration));
-  const namespace = createNamespace(context, options, journal, state, late, control);
   const workerHealth = createWorkerHealth(context, journal, late, control);
+  const workers = { control, health: workerHealth };
+  const namespace = createNamespace(context, options, journal, state, late, workers);
   const blocks = createBlocks(context, namespace, journal, late, workerHealth);
   late.blocks = blocks;
   const persists = createPersists(context, namespace, blocks, control, workerHealth);

@@ -84,6 +84,8 @@ export type Call = {
    * path may have newer files.
    */
   readonly givenUp?: Pick<AbortSignal, "aborted"> | undefined;
+  /** The client's user has chosen ASYNC_THROUGH; see leader/durability/write_back.ts. */
+  readonly isWriteBack?: boolean;
   /** The command needs one that is not applied yet, so only the state machine checks it. */
   readonly isPipelined?: boolean;
   /**
@@ -176,6 +178,8 @@ export type CreateFileOptions = {
   readonly isAsyncPersist?: boolean;
   /** For THROUGH and CACHE_THROUGH: a worker writes the file to the under store at once. */
   readonly isThrough?: boolean;
+  /** With `isThrough`: the writer leaves it to the leader to have its blocks stored. */
+  readonly sendsOnlyBlocks?: boolean;
   /**
    * Journals the first block together with the file: it is "given" with the answer, or "kept" for
    * the first call of `newBlockId`. Left out: no block.
@@ -196,6 +200,8 @@ export type CreatedFile = FileInfo & {
   readonly isNamed?: boolean | undefined;
   /** The lease is not journaled yet (writes/lazy_leases.ts). */
   readonly isLazy?: boolean;
+  /** True if the leader can have its blocks stored before it is published. */
+  readonly storesBlocks?: true | undefined;
   /** True if it has no name yet, and nothing else has its path. */
   readonly isPathFree?: true | undefined;
   /** Length for which quotas have room; left out when there are none. */
@@ -216,8 +222,12 @@ export type CompleteFileOptions = {
    * with this length.
    */
   readonly ufsLengthBytes: number | null;
-  /** For ASYNC_THROUGH: journals that the file is to be persisted; a worker persists it later. */
+  /** For ASYNC_THROUGH: a worker persists the file, before the answer unless write-back applies. */
   readonly isAsyncPersist: boolean;
+  /** With `isAsyncPersist`: the store gets the file first, even where write-back applies. */
+  readonly isThrough?: boolean;
+  /** The client handles an error with the reason RESEND. */
+  readonly mayResend?: boolean;
   /** Delay before the file is persisted; 0 when left out, negative: never persist it. */
   readonly persistWaitMs?: number;
   readonly contentHash: string;
@@ -248,6 +258,8 @@ export type StatusOptions = {
   readonly accessBits: number;
   /** Answers only when a file that is to be persisted is in its under store. */
   readonly awaitsPersist?: boolean;
+  /** With `awaitsPersist`: not where write-back applies. */
+  readonly unlessWriteBack?: boolean | undefined;
   /** The session caches the result for this time, and is told when it changes. */
   readonly watch?: { readonly sessionId: bigint; readonly durationMs: number };
   /** First waits for changes of the path that its under store may have made already. */

@@ -3,7 +3,7 @@
  * whole tree.
  * @module
  */
-import { isRockpoolError } from "../../base/common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { type Path, ROOT_PATH } from "../../base/common/path.ts";
 import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
@@ -16,7 +16,7 @@ import type { Call, SetAclOptions, SetAttributeOptions } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
-import { descendants, type ListingParts } from "../model/listing.ts";
+import { descendants, type Listed, type ListingParts } from "../model/listing.ts";
 import { primaryOf } from "../model/posix/hard_links.ts";
 import { checkNumbers } from "../model/replication_index.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
@@ -47,7 +47,9 @@ export class AttributeChanger {
     const media = [...new Set(wanted)].sort();
     // Unpinning also removes the minimum number of copies.
     const replicationMin = given.replicationMin ?? (given.isPinned === false ? 0 : null);
-    const attributes = { ...given, replicationMin };
+    // Only the store's own answer makes a path persisted.
+    const isPersisted = given.isPersisted === false ? false : null;
+    const attributes = { ...given, replicationMin, isPersisted };
     const { change, proposer, loader } = this.#parts;
     if (
       call.writtenFileId !== undefined &&
@@ -56,6 +58,7 @@ export class AttributeChanger {
       throw notTheWrittenFile(path);
     checkNumbers(target, attributes);
     await this.#checkMayEnd(call, path, target, attributes);
+    if (given.isPersisted === true) await this.#persist(call, { path, inode: target }, isRecursive);
     const hasOthers = Object.values(attributes).some((value) => value !== null);
     const commandsFor = (ids: readonly InodeId[], others: typeof attributes): Command[] => [
       ...(xattr === null || hasOthers ? [{ kind: "setAttribute" as const, ids, ...others }] : []),
@@ -86,6 +89,32 @@ export class AttributeChanger {
     if (isRecursive && target.kind === "directory" && mayRemove(attributes))
       await forAll(({ principal }, command) => proposer.check(principal, command));
     await forAll(change);
+  }
+
+  /**
+   * Alluxio's flag `persisted` claims that the store has a path. This waits until that is true, and
+   * refuses a file that nobody has asked to persist: the store may have other bytes under its name.
+   */
+  async #persist(call: Call, { path, inode }: Listed, isRecursive: boolean): Promise<void> {
+    const { state, proposer, barrier, change } = this.#parts;
+    const ids = [inode.id];
+    proposer.check(call.principal, {
+      kind: "setAttribute",
+      ids,
+      ...NO_ATTRIBUTES,
+      isPersisted: true,
+    });
+    const remedy = `Run \`rockpool fs persist ${path}\``;
+    const refusal = new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot mark ${path} as persisted: the under store is not known to have it. ${remedy}`,
+      remedy,
+    );
+    if (inode.kind === "directory" && isRecursive) throw refusal;
+    if (inode.kind === "file") await barrier.sync(call, inode.id);
+    else await change({ ...call, operationId: null }, { kind: "schedulePersist", path });
+    const now = state.view.inode(state.view.currentId(inode.id));
+    if (now?.kind === "file" && now.persistence !== "PERSISTED") throw refusal;
   }
 
   /**

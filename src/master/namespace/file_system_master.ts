@@ -10,6 +10,7 @@
 
 import type { Path } from "../../base/common/path.ts";
 import { circuitBreakers } from "../leader/circuit_breaker.ts";
+import { JobCommits } from "../leader/durability/job_commits.ts";
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
@@ -19,6 +20,7 @@ import {
   type StagingOptions,
 } from "../leader/durability/staging_directories.ts";
 import { SuccessMarkers } from "../leader/durability/success_markers.ts";
+import { WriteBack } from "../leader/durability/write_back.ts";
 import { FileEdits } from "../leader/edits/file_edits.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { type InitialNamespaceOptions, LeaderDuties } from "../leader/leader_duties.ts";
@@ -35,10 +37,12 @@ import { UserChanges } from "../leader/store_ops/user_changes.ts";
 import { StoreLinks } from "../leader/sync/store_links.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
+import { BlockUploads } from "../leader/writes/block_uploads.ts";
 import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
 import { LazyLeases } from "../leader/writes/lazy_leases.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
+import type { Workers } from "../leader/writes/uploaders.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
 import { withCoherentReads } from "./coherent_reads.ts";
@@ -61,8 +65,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly syncIntervalMs: () => number;
     /** Current value of `rockpool.user.metadata.negative.cache`. */
     readonly cachesAbsence: () => boolean;
-    /** Current value of `rockpool.user.file.conflict.policy`. */
-    readonly conflictPolicy: () => "AUTO" | "RENAME" | "RETRY";
+    /** Whether `alluxio.user.file.writetype.default` is ASYNC_THROUGH at present. */
+    readonly writesBack: () => boolean;
     /** `alluxio.security.authorization.permission.umask`, for missing parents. */
     readonly umask: () => number;
     /** Host name of this machine, as its worker reports it. */
@@ -87,7 +91,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   loadedBlockSizeBytes: 64 * 1024 * 1024,
   syncIntervalMs: () => -1,
   cachesAbsence: () => false,
-  conflictPolicy: () => "AUTO" as const,
+  writesBack: () => false,
   umask: () => 0o022,
   localHost: null,
   leasesDirectories: true,
@@ -101,6 +105,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
 type Given = "journal" | "state" | "openUfs" | "blocks" | "world" | "onEvent";
 export type FileSystemMasterParts = Pick<LeaderParts, Given> & {
   readonly findReceipt?: FindReceipt;
+  readonly workers: Workers;
   readonly options: Omit<FileSystemMasterOptions, keyof typeof FILE_SYSTEM_MASTER_DEFAULTS> &
     Partial<FileSystemMasterOptions>;
 };
@@ -150,16 +155,21 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     ...leader,
     stagedOf: (action) =>
       action.kind === "publish"
-        ? leases.inlineOf(action.fileId)
+        ? (uploads.objectOf(action.fileId) ?? leases.inlineOf(action.fileId))
         : persistQueue.staged.get(action.tempUfsPath),
     onJournaled: () => reclaimer.wake(),
   });
+  const uploads: BlockUploads = new BlockUploads({
+    ...{ ...leader, intents, workers: given.workers },
+    onHidden: (fileId, staged) => leases.noteStaged(fileId, staged),
+  });
 
   const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
-  const { cachesAbsence, conflictPolicy } = options;
-  const loader = new UfsLoader({ ...stores, cachesAbsence, conflictPolicy });
-  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue({ ...stores, loader });
-  const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
+  const loader = new UfsLoader({ ...stores, cachesAbsence: options.cachesAbsence });
+  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue(stores);
+  const writeBack = new WriteBack(state.view, staging, options.writesBack);
+  const barrier = new PersistBarrier({ ...leader, queue: persistQueue, writeBack });
+  const jobs = new JobCommits({ ...stores, barrier });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
   const reader = new NamespaceReader({ ...leader, loader, sessions, localHost });
 
@@ -169,7 +179,9 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     barrier,
     reader,
     umask,
-    markers: new SuccessMarkers({ ...stores, barrier }, options.successMarkers),
+    writeBack,
+    jobs,
+    markers: new SuccessMarkers({ ...stores, jobs }, options.successMarkers),
     unseen: new UnseenFiles(stores),
     infoOf: (inode, path) => reader.infoOf(inode, path),
     async change(call, command, prepare = () => {}) {
@@ -180,7 +192,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   };
   const fileSystem = fileSystemOf(
     calls,
-    new FileWrites({ ...calls, leases, lazy, findReceipt }),
+    new FileWrites({ ...calls, leases, lazy, uploads, findReceipt }),
     new DirectoryLeases({
       ...calls,
       sessions,
@@ -226,7 +238,7 @@ function fileSystemOf(
   writes: FileWrites,
   leases: DirectoryLeases,
 ): FileSystemMaster {
-  const { state, reader, intents, barrier } = parts;
+  const { state, reader, intents, barrier, writeBack } = parts;
   const attributes = new AttributeChanger(parts);
   const renames = new Renames(parts);
   const mounter = new Mounter(parts);
@@ -237,6 +249,7 @@ function fileSystemOf(
       if (options.awaitsStore === true)
         return intents.whenClear([state.view.mounts().resolve(path).ufsPath], "above").then(read);
       if (options.awaitsPersist !== true) return read();
+      if (options.unlessWriteBack === true && writeBack.appliesTo(call, path)) return read();
       return read().then(({ id }) => barrier.sync(call, id).then(read));
     },
     exists: reader.exists.bind(reader),

@@ -24,6 +24,7 @@ import { createMasterState, type MasterState } from "../commands/state_machine.t
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
+import { NO_WORKERS } from "../leader/writes/workers_fixture.ts";
 import type { BlockLocation, Call, CreateFileOptions, Principal } from "../model/api.ts";
 import { createFileSystemMaster, type NamespaceServices } from "./file_system_master.ts";
 
@@ -276,8 +277,10 @@ export function createMasterFixture(options: {
       locationsOf: (id) => locations.get(id) ?? [],
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
+    workers: NO_WORKERS,
     world,
     options: {
+      writesBack: () => true,
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },
       isRootUfsReadOnly: options.isRootUfsReadOnly ?? null,
       umask: () => umask,

@@ -28,7 +28,7 @@ export class Renames {
     dstPath: Path,
     { isOverwrite, persists = false, replacesDirectory = false }: RenameOptions,
   ): Promise<void> {
-    const { state, loader, unseen, markers, change } = this.#parts;
+    const { state, loader, unseen, staging, writeBack, jobs, markers, change } = this.#parts;
     const { view } = state;
     const reach = replacesDirectory ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
@@ -58,6 +58,8 @@ export class Renames {
     const renamed = targetOf(view.walk(dstPath));
     if (renamed !== null) this.#parts.barrier.writes.noteWork(call, renamed.id);
     if (persists) await this.#persistAt(dstPath);
+    if (staging.matches(`${path}/`) && !writeBack.appliesTo(call, dstPath))
+      await jobs.afterRename(call, dstPath);
     const marker = markers.isMarker(dstPath) ? targetOf(view.walk(dstPath)) : null;
     if (marker?.kind === "file" && marker.isCompleted)
       await markers.after(call, dstPath, marker.id);

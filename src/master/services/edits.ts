@@ -94,9 +94,10 @@ export function fileEditsService(ports: MasterServicePorts): ServiceTable {
         const call = await callOf(ports, context, request.options?.commonOptions);
         return answerOf(await edits.commit(call, commitOf(request)));
       }),
-      leaderUnary(ports, methods.Persist, async (request, context) =>
-        answerOf(await edits.persist(await callFor(request, context), refOf(request).fileId)),
-      ),
+      leaderUnary(ports, methods.Persist, async (request, context) => {
+        const call = await callFor(request, context);
+        return answerOf(await edits.persist(call, refOf(request).fileId, request.unlessWriteBack));
+      }),
     ],
   };
 }

@@ -112,7 +112,7 @@ function reads(ports: MasterServicePorts) {
           {
             loadMetadata: loadMetadataFromWire(options?.loadMetadataType),
             accessBits: options?.accessMode === undefined ? 0 : bitsFromWire(options.accessMode),
-            ...(awaitsPersist ? { awaitsPersist } : {}),
+            ...(awaitsPersist && { awaitsPersist, unlessWriteBack: options.unlessWriteBack }),
             ...(options?.watch === undefined ? {} : { watch: options.watch }),
           },
         );
@@ -303,6 +303,8 @@ function finishOf(options: CompleteFilePOptions | undefined): Partial<CompleteFi
     ...(options?.ttl !== undefined && { ttlMs: ttlFromWire(options.ttl) }),
     ...(options?.attributes && { attributes: attributesFromWire(options.attributes) }),
     ...(options?.returnsStatus === true && { returnsStatus: true }),
+    ...(options?.isThrough === true && { isThrough: true }),
+    ...(options?.mayResend === true && { mayResend: true }),
   };
 }
 
@@ -330,6 +332,8 @@ function creations(ports: MasterServicePorts) {
     leaderUnary(ports, methods.CreateFile, async ({ path, options }, context) => {
       const common = options?.commonOptions;
       const asked = await writerCallOf(ports, context, common);
+      // A persist delay has no meaning but write-back.
+      if (options?.persistenceWaitTime) Object.assign(asked, { isWriteBack: true });
       const call = options?.overwrite === true ? await whileAwaited(asked, context) : asked;
       const blockSizeBytes = lengthFromWire(
         options?.blockSizeBytes ?? BLOCK_SIZE_BYTES,
@@ -348,6 +352,7 @@ function creations(ports: MasterServicePorts) {
         xattr: xattrFromWire(options?.xattr),
         ...(options?.writeType === WritePType.ASYNC_THROUGH ? { isAsyncPersist: true } : {}),
         ...(isThrough(options?.writeType) ? { isThrough: true } : {}),
+        ...(options?.sendsOnlyBlocks === true && { sendsOnlyBlocks: true }),
         ...(isCached(options?.writeType)
           ? { firstBlock: options?.takesBlock === true ? "given" : "kept" }
           : {}),
@@ -364,6 +369,7 @@ function creations(ports: MasterServicePorts) {
         isNamed,
         isLazy,
         isPathFree,
+        storesBlocks: info.storesBlocks,
       };
     }),
     leaderUnary(ports, methods.GetNewBlockIdForFile, async ({ path, options }, context) => {
@@ -375,6 +381,9 @@ function creations(ports: MasterServicePorts) {
       const finish = finishOf(options);
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
       const asked = await writerCallOf(ports, context, options?.commonOptions);
+      // Alluxio's client repeats the options of the create there.
+      if (options?.asyncPersistOptions?.commonOptions?.isWriteBack === true)
+        Object.assign(asked, { isWriteBack: true });
       const call = finish.place?.isOverwrite === true ? await whileAwaited(asked, context) : asked;
       const holder = options?.lastBlockWorkerId;
       const locate = holder !== undefined && {

@@ -205,6 +205,7 @@ export async function callOf(
   if (common.guard !== undefined)
     call.principal = { guard: guardFromWire(common.guard), ...call.principal };
   if (common.waitsForStore === true) call.held = context;
+  if (common.isWriteBack === true) call.isWriteBack = true;
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;

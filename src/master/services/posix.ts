@@ -24,9 +24,10 @@ export function posixService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      leaderChange(ports, methods.Link, async ({ path, dstPath, options }, context) => {
+      leaderChange(ports, methods.Link, async ({ path, dstPath, options, writeType }, context) => {
         const call = await callOf(ports, context, options?.commonOptions);
-        return answer(await ports.posix.link(call, parsePath(path), parsePath(dstPath)));
+        const [from, to] = [parsePath(path), parsePath(dstPath)];
+        return answer(await ports.posix.link(call, from, to, isThrough(writeType)));
       }),
       leaderChange(ports, methods.MakeNode, async (request, context) => {
         const call = await callOf(ports, context, request.options?.commonOptions);

@@ -13,7 +13,12 @@ import type {
   StageFileResponse,
 } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BidiCall } from "../../network/rpc/channel.ts";
-import { type PersistResult, type Put, storeErrorOf } from "../leader/durability/persist_task.ts";
+import {
+  type PersistResult,
+  type PersistTask,
+  type Put,
+  storeErrorOf,
+} from "../leader/durability/persist_task.ts";
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
 
@@ -27,6 +32,9 @@ function resultOf({
   return staged === undefined || staged.kind === "file" ? result : { ...result, staged };
 }
 
+export const blockRefsOf = (blocks: PersistTask["blocks"]) =>
+  blocks.map(({ blockId, lengthBytes }) => ({ blockId, length: lengthBytes }));
+
 export class StagingCall {
   readonly #call: Call;
   readonly #onEnd: () => void;
@@ -39,10 +47,14 @@ export class StagingCall {
   }
 
   /** Ends the stream, unless the result has a held object. */
-  async stage(file: PersistFileRequestInit, obsolete?: AbortSignal): Promise<PersistResult> {
-    const answer = this.#ask({ file });
-    const tell = () => this.#state === "waiting" && this.#call.send({ isObsolete: true });
-    onAbort(obsolete, tell);
+  async stage(
+    file: PersistFileRequestInit,
+    obsolete?: AbortSignal,
+    { laterBlocks, onBegun }: Pick<PersistTask, "laterBlocks" | "onBegun"> = {},
+  ): Promise<PersistResult> {
+    const answer = this.#ask({ file }, onBegun);
+    using _ = onAbort(obsolete, () => this.#tell({ isObsolete: true }));
+    if (laterBlocks !== undefined) this.#sendAll(laterBlocks).catch(ignoring()); // it is obsolete then
     const { staged, isHeld } = await answer;
     if (!isHeld) this.#end();
     if (staged === undefined) throw new RockpoolError("INTERNAL", "The worker has staged nothing");
@@ -51,6 +63,15 @@ export class StagingCall {
       ...resultOf(staged),
       staged: { kind: "held", put: this.#put.bind(this), release: () => this.#end() },
     };
+  }
+
+  async #sendAll(laterBlocks: NonNullable<PersistTask["laterBlocks"]>): Promise<void> {
+    for await (const blocks of laterBlocks) this.#tell({ later: { blocks: blockRefsOf(blocks) } });
+    this.#tell({ later: { blocks: [], isLast: true } });
+  }
+
+  #tell(request: StageFileRequestInit): void {
+    if (this.#state === "waiting") this.#call.send(request);
   }
 
   async #put(...[put, confirm]: Parameters<Put>): Promise<string> {
@@ -63,11 +84,18 @@ export class StagingCall {
     }
   }
 
-  async #ask(request: StageFileRequestInit): Promise<StageFileResponse> {
+  async #ask(
+    request: StageFileRequestInit,
+    onBegun?: PersistTask["onBegun"],
+  ): Promise<StageFileResponse> {
     this.#state = "waiting";
     try {
       this.#call.send(request);
-      const next = await this.#call.responses.next();
+      let next = await this.#call.responses.next();
+      for (; next.value?.begun !== undefined; next = await this.#call.responses.next()) {
+        const begun = decodeReceipt(next.value.begun)?.staged;
+        if (begun?.kind === "upload") onBegun?.(begun);
+      }
       if (next.done) throw new RockpoolError("UNAVAILABLE", "The worker has ended the call");
       if (this.#state === "waiting") this.#state = "idle";
       return next.value;

@@ -95,6 +95,7 @@ test("persistFile() sends the whole task, and returns the worker's result", asyn
         ...file,
         content: undefined,
         object: undefined,
+        isGrowing: undefined,
         blocks: blocks.map(({ blockId, lengthBytes: length }) => ({ blockId, length })),
       },
     },

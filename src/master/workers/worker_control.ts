@@ -22,7 +22,7 @@ import type {
 import type { CopyTask } from "../leader/replication/copy_scheduler.ts";
 import type { CopyControl } from "../leader/replication/replication_keeper.ts";
 import type { ProbeCalls, StorePlace } from "./health/probes.ts";
-import { StagingCall } from "./staging_call.ts";
+import { blockRefsOf, StagingCall } from "./staging_call.ts";
 
 /** An under store that is slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;
@@ -72,19 +72,18 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
     signal: AbortSignal,
     obsolete?: AbortSignal,
   ): Promise<PersistResult> {
-    const { blocks, ...file } = task;
+    const { blocks, laterBlocks, onBegun: _, ...file } = task;
     const lengthBytes = blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
-    const request = {
-      ...file,
-      blocks: blocks.map((block) => ({ blockId: block.blockId, length: block.lengthBytes })),
-    };
+    const isGrowing = laterBlocks !== undefined;
+    const request = { ...file, blocks: blockRefsOf(blocks), ...(isGrowing && { isGrowing }) };
     const deadlineMs = DEADLINE_MIN_MS + Math.ceil(lengthBytes / BYTES_PER_MS_MIN);
+    const options = isGrowing ? { signal } : { deadlineMs, signal };
     const { methods } = WorkerControlService;
     return this.#call(worker, async (entry) => {
-      const stream = await entry.channel.bidi(methods.StageFile, { deadlineMs, signal });
+      const stream = await entry.channel.bidi(methods.StageFile, options);
       entry.callCount++;
       const call = new StagingCall(stream, signal, () => entry.callCount--);
-      return call.stage(request, obsolete);
+      return call.stage(request, obsolete, task);
     });
   }
 

@@ -10,6 +10,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { dialTls, SecurityKeys } from "../../base/conf/security_keys.ts";
+import { UserKeys } from "../../base/conf/user_keys.ts";
 import { isRunning } from "../../base/world/process_table.ts";
 import { JournalAdminClient } from "../../client/admin/journal_admin.ts";
 import { CERTIFICATE_FILE } from "../../network/tls/certificates.ts";
@@ -89,6 +90,7 @@ Options
   --refresh T        how soon changes of others in that store show (${DEFAULT_REFRESH}); -1: never
   --negative-cache   their new files may take as long, which saves a lookup for each of yours
   --mount FOLDER     run, start: show that store, or else the cluster, in a folder
+  --write-back       run, start: a write succeeds once a worker has it, and is lost with that worker
   --dir D            folder of the cluster (./data)
   --masters N        for a new cluster (3)
   --workers N        (2)
@@ -134,11 +136,13 @@ function parseLocal(words: readonly string[]) {
         "worker-quota": { type: "string" },
         "port-offset": { type: "string" },
         "no-test": { type: "boolean" },
+        "write-back": { type: "boolean" },
         force: { type: "boolean" },
         rolling: { type: "boolean" },
         help: { type: "boolean", short: "h" },
       },
     });
+    if (values["write-back"] === true) definitions.push(`${UserKeys.writeType.key}=ASYNC_THROUGH`);
     return { values, positionals, definitions };
   } catch (error) {
     if (error instanceof TypeError) throw usageError(error.message);

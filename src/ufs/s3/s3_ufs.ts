@@ -403,8 +403,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
+  refusesTakenNames(): Promise<boolean> {
+    return this.#conditions.enforces("create");
+  }
+
   stage(stagingPath: string, staging: UfsStaging): UfsStagingWriter {
-    const { key: maker, target, encryption, isHeld, obsolete } = staging;
+    const { key: maker, target, encryption, isHeld, obsolete, onBegun, outlastsOutage } = staging;
     // An upload that cannot be completed under a condition becomes a temporary object.
     const isDirect = this.#bucket.traits.completesInPlace;
     // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
@@ -415,7 +419,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
       const headers =
         (await this.#headers?.forNew(this.#check(final), staging.headers?.())) ?? NO_HEADERS;
       const path = isDirect ? final : stagingPath;
-      const finish = { ...this.#finishAt(path, true), headers, ...(encrypts && { encryption }) };
+      const direct = { ...(encrypts && { encryption }), ...(isDirect && { onBegun }) };
+      const finish = { ...this.#finishAt(path, true), headers, outlastsOutage, ...direct };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       if (isDirect && obsolete !== undefined) writer.failOn(obsolete);
       return {

@@ -8,11 +8,12 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { RockpoolError } from "../../base/common/errors.ts";
+import { backoffMs } from "../../base/common/backoff.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { NO_HEADERS, type ObjectHeaders } from "../../base/common/object_headers.ts";
 import type { StagedUpload } from "../../base/common/staging.ts";
-import { settlesWithin } from "../../base/world/waiting.ts";
+import { retry, settlesWithin } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import { StoreError } from "../store_error.ts";
 import {
@@ -55,8 +56,11 @@ const IN_FLIGHT_MAX = 12;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_GRACE_MS = 2000;
 
+/** As long as clients retry by default. */
+const OUTAGE = { limitMs: 120_000, minMs: 200, maxMs: 2000 };
+
 export type Finish = UfsConfirming &
-  Pick<UfsStaging, "encryption"> & {
+  Pick<UfsStaging, "encryption" | "onBegun" | "outlastsOutage"> & {
     /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
     readonly replaces: boolean;
     readonly headers?: ObjectHeaders;
@@ -154,12 +158,22 @@ export class S3Writer implements UfsWriter {
     const encrypted =
       asked && (await this.#bucket.beginEncrypted?.(key, this.#maker, asked, headers));
     const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker, headers));
+    this.#finish.onBegun?.({ kind: "upload", path: `/${key}`, uploadId, etags: [] });
     return { key, uploadId, done: new Set() };
+  }
+
+  /** See `UfsStaging.outlastsOutage`. */
+  #persistently<T>(request: () => Promise<T>, signal: AbortSignal | null): Promise<T> {
+    if (this.#finish.outlastsOutage !== true) return request();
+    const untilMs = performance.now() + OUTAGE.limitMs;
+    const retryIf = (error: unknown) => isOutage(error) && performance.now() < untilMs;
+    const delayMs = (attempt: number) => backoffMs(attempt, OUTAGE);
+    return retry({ attemptsMax: Infinity, retryIf, delayMs, signal }, request);
   }
 
   /** Sends the filled buffer as a part. Resolves when there is memory for the next one. */
   async #send(): Promise<void> {
-    this.#upload ??= await this.#begin();
+    this.#upload ??= await this.#persistently(() => this.#begin(), this.#cut.signal);
     const { key, uploadId, done } = this.#upload;
     while (done.size >= IN_FLIGHT_MAX) await Promise.race(done);
     if (this.#failure !== null) throw this.#failure.error;
@@ -173,8 +187,10 @@ export class S3Writer implements UfsWriter {
     const body = this.#body;
     const part = { uploadId, number: this.#partCount, bytes: body };
     this.#body = new UploadBody();
-    const sent: Promise<void> = this.#bucket
-      .uploadPart(key, part, this.#cut.signal, this.#finish.encryption?.onConfirmed)
+    const { signal } = this.#cut;
+    const upload = () =>
+      this.#bucket.uploadPart(key, part, signal, this.#finish.encryption?.onConfirmed);
+    const sent: Promise<void> = this.#persistently(upload, signal)
       .then(
         (made) => void this.#parts.push(made),
         (error: unknown) => {
@@ -308,6 +324,15 @@ export class S3Writer implements UfsWriter {
     const { key, uploadId, done } = this.#upload;
     if (!(await settlesWithin(Promise.all(done), ABORT_GRACE_MS))) this.#cut.abort();
     await Promise.all(done);
-    await this.#bucket.abandon(key, uploadId);
+    const abandon = () => this.#bucket.abandon(key, uploadId);
+    await abandon().catch((error: unknown) => {
+      if (this.#finish.outlastsOutage !== true || !isOutage(error)) throw error;
+      // If that fails too, the parts are left to the lifecycle rules of the bucket.
+      this.#persistently(abandon, null).catch(ignoring());
+    });
   }
+}
+
+function isOutage(error: unknown): boolean {
+  return error instanceof StoreError && error.status === "UNAVAILABLE";
 }

@@ -3,32 +3,41 @@
  *
  * Every byte is compared with its checksum first. Blocks that are not on this worker are read from
  * other workers, or from the file's stored revision. The master, or a new leader, may repeat a
- * request: it then shares the run that is under way, or writes the same file again.
+ * request: it then shares the run that is under way, or writes the same file again. The run of an
+ * open file depends on its request's stream, and so is replaced instead.
  * @module
  */
 
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
-import { encodeReceipt, type Staged, type StagedUpload } from "../../base/common/staging.ts";
+import {
+  encodeReceipt,
+  mustResend,
+  parseStagingPath,
+  type Staged,
+  type StagedUpload,
+} from "../../base/common/staging.ts";
 import type {
   PersistFileRequest,
   PersistFileResponse,
   StoredPrefix,
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
+import { stageFile } from "../../ufs/stage_file.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { UfsPrefix, UfsStagingWriter } from "../../ufs/under_file_system.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import type { Mounts } from "./mounts.ts";
+import type { StagingRun } from "./staging_run.ts";
 import type { WholeBlockDeps } from "./whole_block.ts";
 import { readWholeBlock } from "./whole_block.ts";
 
 /**
  * Files of a mount persisted at a time. Each holds a buffer of up to 8 MiB. The master's scheduler
- * asks for eight, or for 32 small ones.
+ * asks for eight, or for 32 small ones; files that are being closed for 24, and 64 small ones.
  */
-const RUNNING_MAX = 48;
+const RUNNING_MAX = 160;
 const MODE_DEFAULT = 0o644;
 
 export type PersistDeps = WholeBlockDeps & {
@@ -45,17 +54,13 @@ function withoutBlame(error: unknown): never {
   throw new RockpoolError("ABORTED", error.message, error.remedy, { cause: error });
 }
 
-/** The staging of one file. */
-export type Run = {
-  readonly staged: Promise<Staged>;
-  /** See `UfsStaging.obsolete`. */
-  readonly obsolete: AbortController;
-};
+/** A run, and its outcome. */
+export type Running = { readonly run: StagingRun; readonly staged: Promise<Staged> };
 
 export class Persister {
   readonly #deps: PersistDeps;
   /** Running requests by mount and target path. Two writers of one file would damage it. */
-  readonly #running = new Map<string, Run>();
+  readonly #running = new Map<string, Running>();
   /** Number of running requests by mount, since a store may hang. */
   readonly #counts = new Map<bigint, number>();
   /** The latest uploads, by their keys. A leader that asks again has lost the earlier receipt. */
@@ -69,11 +74,12 @@ export class Persister {
    * @throws RockpoolError DATA_LOSS when no worker has an undamaged copy of a block; ABORTED when
    * the under store takes no file at all for now; its other errors
    */
-  stage(request: PersistFileRequest): Run {
+  stage(run: StagingRun): Running {
+    const { file: request } = run;
     const { mountId } = request;
     const key = `${mountId} ${request.tempUfsPath}`;
     const known = this.#running.get(key);
-    if (known !== undefined) return known;
+    if (known !== undefined && !run.isLeased) return known;
     const count = this.#counts.get(mountId) ?? 0;
     if (count >= RUNNING_MAX)
       throw new RockpoolError(
@@ -84,17 +90,18 @@ export class Persister {
     const { counters } = this.#deps;
     counters.persistsActive++;
     this.#counts.set(mountId, count + 1);
-    const obsolete = new AbortController();
-    const staged = this.#persist(request, obsolete.signal)
+    known?.run.end(mustResend("The leader has asked for the file again"));
+    const persist = () => this.#persist(run);
+    const staged = (known?.staged.then(persist, persist) ?? persist())
       .catch(withoutBlame)
       .finally(() => {
         counters.persistsActive--;
-        this.#running.delete(key);
+        if (this.#running.get(key)?.run === run) this.#running.delete(key);
         this.#release(mountId);
       });
-    const run = { staged, obsolete };
-    this.#running.set(key, run);
-    return run;
+    const running = { run, staged };
+    this.#running.set(key, running);
+    return running;
   }
 
   /** Counts a held object as a running request. @returns a function that ends that */
@@ -109,14 +116,15 @@ export class Persister {
     else this.#counts.delete(mountId);
   }
 
-  async #persist(request: PersistFileRequest, obsolete: AbortSignal): Promise<Staged> {
+  async #persist(run: StagingRun): Promise<Staged> {
+    const { file: request } = run;
     const { fileId, tempUfsPath, blocks } = request;
-    const length = lengthOf(request);
-    const writer = await this.#open(request, obsolete);
-    const staged = await this.#write(writer, request).catch(async (error: unknown) => {
-      await writer.abort();
+    const writer = await this.#open(run);
+    const staged = await this.#write(writer, run).catch(async (error: unknown) => {
+      await Promise.allSettled([writer.abort()]); // its error would hide the cause
       throw error;
     });
+    const length = run.lengthBytes;
     for (const { blockId } of blocks) this.#deps.store.notePersisted(blockId as BlockId); // ids of the master
     this.#deps.files.forget(fileId as InodeId); // an id of the master
     this.#deps.counters.bytesPersisted += length;
@@ -126,14 +134,17 @@ export class Persister {
       ufsPath: tempUfsPath,
       lengthBytes: length,
     });
-    if (staged.kind === "upload") this.#uploads.set(request.object?.key ?? "", staged);
+    // The leader of a write lease aborts its uploads itself.
+    if (staged.kind === "upload" && !run.isLeased)
+      this.#uploads.set(request.object?.key ?? "", staged);
     return staged;
   }
 
-  async #open(request: PersistFileRequest, obsolete: AbortSignal): Promise<UfsStagingWriter> {
-    const lengthBytes = lengthOf(request);
-    const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
-    const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
+  async #open(run: StagingRun): Promise<UfsStagingWriter> {
+    const { file, onBegun } = run;
+    const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = file;
+    const location = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
+    const { ufs, path } = location;
     const { objects } = ufs.capabilities;
     if (object !== undefined && objects !== undefined) {
       const { key, ufsPath } = object;
@@ -142,12 +153,16 @@ export class Persister {
       if (abandoned !== undefined) await Promise.allSettled([objects.discard(abandoned)]);
       return objects.stage(path, {
         isHeld: true,
-        obsolete,
+        obsolete: run.obsolete.signal,
+        outlastsOutage: run.isLeased,
+        onBegun,
         key,
         headers: () => object.headers,
         target: () => this.#targetOf(mountId, ufsPath),
       });
     }
+    const name = parseStagingPath(path);
+    if (name !== null) return stageFile(location, name, { owner, group, mode });
     // An earlier attempt may have left a file under this temporary name.
     const writer = await ufs.create(path, {
       owner,
@@ -158,6 +173,7 @@ export class Persister {
     });
     const finish = async (): Promise<Staged> => {
       const { fingerprint, lengthBytes: storedBytes } = await writer.commit();
+      const { lengthBytes } = run;
       if (storedBytes === lengthBytes) return { kind: "file", fingerprint };
       throw new RockpoolError(
         "DATA_LOSS",
@@ -172,14 +188,12 @@ export class Persister {
     return (await this.#deps.mounts.locate(mountId, ufsPath, "persist")).path;
   }
 
-  async #write(
-    writer: UfsStagingWriter,
-    { blocks, content, object }: PersistFileRequest,
-  ): Promise<Staged> {
+  async #write(writer: UfsStagingWriter, run: StagingRun): Promise<Staged> {
+    const { blocks, content, object } = run.file;
     if (content !== undefined) await writer.write(content);
     const prefix = object?.prefix && prefixOf(object.prefix, blocks);
     let storedBytes = prefix && (await writer.reuse?.(prefix)) ? prefix.lengthBytes : 0;
-    for (const { blockId, length } of blocks) {
+    for await (const { blockId, length } of run.blocks()) {
       const startBytes = Math.min(storedBytes, length);
       storedBytes -= startBytes;
       if (startBytes === length) continue;
@@ -193,22 +207,18 @@ export class Persister {
   }
 }
 
-function lengthOf({ content, blocks }: Pick<PersistFileRequest, "content" | "blocks">): number {
-  return content?.length ?? blocks.reduce((sum, { length }) => sum + length, 0);
-}
-
 function prefixOf(version: StoredPrefix, blocks: PersistFileRequest["blocks"]): UfsPrefix {
-  const stored = { content: undefined, blocks: blocks.slice(0, version.blockCount) };
-  return { version, lengthBytes: version.isWhole ? version.lengthBytes : lengthOf(stored) };
+  const storedBytes = blocks.slice(0, version.blockCount).reduce((sum, one) => sum + one.length, 0);
+  return { version, lengthBytes: version.isWhole ? version.lengthBytes : storedBytes };
 }
 
-export function responseOf(request: PersistFileRequest, staged: Staged): PersistFileResponse {
-  const length = lengthOf(request);
+export function responseOf(run: StagingRun, staged: Staged): PersistFileResponse {
+  const { file: request, lengthBytes: length } = run;
   if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
   // The bytes of a small object stay here, and need no receipt.
   const receipt =
     staged.kind === "inline"
       ? undefined
       : encodeReceipt({ fileId: request.fileId, lengthBytes: length, staged });
-  return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
+  return { length, ufsFingerprint: run.isLeased ? "" : expectedEtagOf(staged), receipt };
 }

@@ -9,7 +9,7 @@
  */
 import { RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
 import { mark } from "../../base/common/marks.ts";
-import { mustResend } from "../../base/common/staging.ts";
+import { encodeReceipt, mustResend, type StagedUpload } from "../../base/common/staging.ts";
 import type { Clock, Timers } from "../../base/world/ports.ts";
 import {
   type PersistFileRequest,
@@ -23,6 +23,7 @@ import { S3Error } from "../../ufs/s3/s3_errors.ts";
 import { LeasedPut } from "./leased_put.ts";
 import type { Mounts } from "./mounts.ts";
 import { type Persister, responseOf } from "./persist_file.ts";
+import { StagingRun } from "./staging_run.ts";
 
 /** As for the leader's own requests (leadership_proof.ts). */
 const ORDER_VALID_MS = 100;
@@ -49,6 +50,7 @@ export function persistMethods(deps: PersistServiceDeps): Method[] {
   ];
 }
 
+const OBSOLETE = mustResend("The upload is obsolete");
 const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message);
 
 class Staging {
@@ -70,20 +72,26 @@ class Staging {
     const next = async () => (await requests.next()).value;
     const given = (await next())?.file;
     if (given === undefined) throw invalid("The first message must name the file");
-    // The memory of a message is reused for the next one.
-    const file = { ...given, content: given.content && Buffer.from(given.content) };
-    const run = this.#deps.persister.stage(file);
+    const onBegun = (staged: StagedUpload) =>
+      this.#out.send({ begun: encodeReceipt({ fileId: given.fileId, lengthBytes: 0, staged }) });
+    const running = this.#deps.persister.stage(new StagingRun(given, onBegun));
+    const { run } = running;
+    const { file } = run;
     const follow = async () => {
       for (let request = await next(); request !== undefined; request = await next()) {
-        if (request.isObsolete) run.obsolete.abort(mustResend("The upload is obsolete"));
+        if (request.isObsolete) run.end(OBSOLETE);
+        if (request.later) run.add(request.later);
         if (request.put) await this.#put(file, request.put);
       }
     };
-    const following = follow().finally(() => this.#running?.cancel());
+    const following = follow().finally(() => {
+      this.#running?.cancel();
+      if (run.isLeased) run.end(OBSOLETE);
+    });
     const report = async () => {
-      const staged = await run.staged;
+      const staged = await running.staged;
       const isHeld = staged.kind === "inline";
-      this.#answer({ staged: responseOf(file, staged), isHeld });
+      this.#answer({ staged: responseOf(run, staged), isHeld });
       if (!isHeld) return;
       this.#held = staged.bytes;
       await following.finally(this.#deps.persister.hold(file.mountId));

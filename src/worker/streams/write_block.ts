@@ -163,7 +163,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     } finally {
       deps.counters.writesActive--;
       endImmovable();
-      await Promise.all([sink?.abort(), blocks?.abort()]);
+      // The error of an abort would hide its cause.
+      await Promise.allSettled([sink?.abort(), blocks?.abort()]);
     }
   };
 }

@@ -4,16 +4,9 @@
  * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
-import { isRockpoolError } from "../../base/common/errors.ts";
 import { markFullStore } from "../../base/common/full_store.ts";
 import type { NewHeaders } from "../../base/common/object_headers.ts";
-import {
-  encodeReceipt,
-  parseStagingPath,
-  type StagingName,
-  type StagingWriter,
-  stagingPathIn,
-} from "../../base/common/staging.ts";
+import { encodeReceipt, parseStagingPath } from "../../base/common/staging.ts";
 import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type {
@@ -21,10 +14,10 @@ import type {
   WriteResponseInit,
 } from "../../network/proto/gen/block_worker.ts";
 import { UserRights } from "../../network/proto/gen/rockpool_internal.ts";
-import type { UfsCreateOptions, UfsWriter } from "../../ufs/under_file_system.ts";
+import { stageFile } from "../../ufs/stage_file.ts";
 import type { LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { Mounts, UfsLocation } from "./mounts.ts";
+import type { Mounts } from "./mounts.ts";
 import type { Receipts } from "./receipts.ts";
 
 /** Target of one WriteBlock stream. */
@@ -41,7 +34,6 @@ export interface Sink {
 }
 
 const MODE_DEFAULT = 0o644;
-const MODE_PRIVATE = 0o600;
 
 type Deps = {
   readonly mounts: Mounts;
@@ -84,6 +76,7 @@ export async function openUfsSink(
       key: name.key,
       target,
       encryption,
+      outlastsOutage: true,
       headers: () => headers,
     }) ?? stageFile(location, name, rights);
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
@@ -117,30 +110,5 @@ export async function openUfsSink(
       isOver = true;
       await writer.abort();
     },
-  };
-}
-
-/** A directory that was renamed or deleted is not recreated: the mount's root serves instead. */
-async function stageFile(
-  { ufs, path, root }: UfsLocation,
-  { key, fileId }: StagingName,
-  { owner, group, mode }: UfsCreateOptions,
-): Promise<StagingWriter> {
-  // Another worker may have staged the same bytes, and lost its reply.
-  const options = { owner, group, mode, replaces: true, makesParents: false, isStaging: true };
-  try {
-    return asStaging(await ufs.create(path, options));
-  } catch (error) {
-    if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-    const inRoot = stagingPathIn(root, key, fileId);
-    return asStaging(await ufs.create(inRoot, { ...options, mode: MODE_PRIVATE }));
-  }
-}
-
-function asStaging(writer: UfsWriter): StagingWriter {
-  return {
-    write: (bytes) => writer.write(bytes),
-    finish: async () => ({ kind: "file", fingerprint: (await writer.commit()).fingerprint }),
-    abort: () => writer.abort(),
   };
 }

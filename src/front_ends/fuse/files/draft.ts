@@ -30,6 +30,7 @@ import { type Bytes, Extents, NO_BYTES } from "./extents.ts";
 import { LeasedBytes } from "./leased_bytes.ts";
 import type { Order } from "./publication.ts";
 import type { ReadBudgets } from "./read_budget.ts";
+import { mayBeRefusal } from "./refusals.ts";
 import type { Spool } from "./scratch.ts";
 import { isMarkedUnfinished } from "./unfinished.ts";
 import { Upload } from "./upload.ts";
@@ -300,17 +301,20 @@ export class Draft {
     const { attributes } = this;
     const first = this.#upload?.isNamed ? this.#upload : null;
     // Its publication takes none, and the masters order only those that reach an open file.
-    if (first?.isWriteThrough)
+    if (first?.isStoredFirst)
       await this.#versions.setAttributes(base, attributes).catch(ignoring());
     if (this.stream !== null) await this.#finishStream(this.stream);
-    const { status, isMerged } = await this.#commitContent(base, options);
-    if (first?.isReplaced) return { status, isMerged }; // they are not for the next version
-    return { status: await this.#versions.setAttributes(status, attributes), isMerged };
+    const committed = await this.#commitContent(base, options);
+    if (first?.isReplaced) return committed; // they are not for the next version
+    return {
+      ...committed,
+      status: await this.#versions.setAttributes(committed.status, attributes),
+    };
   }
 
   /** Gives the stream all bytes, or else detaches it. */
   async #finishStream(stream: Upload): Promise<void> {
-    if (stream.isOutdated && stream.isWriteThrough) return this.detach();
+    if (stream.isOutdated && stream.isStreamed) return this.detach();
     await this.streamTail(this.extents.lengthOver(0));
     if (!stream.isOutdated) return;
     if (await stream.amend(this.extents.asAmendmentOf(stream))) mark("mount.streamAmended");
@@ -331,10 +335,10 @@ export class Draft {
     for (let attempt = 1; ; attempt++) {
       try {
         const editing = { isAppend: this.#state.kind === "append", staging: this.#staging };
-        const { status, isMerged } = await (this.isWhole
-          ? this.#commitWhole(replaced)
+        const committed = await (this.isWhole
+          ? this.#commitWhole(replaced, options.writeType === "ASYNC_THROUGH")
           : this.#versions.edit(target, this.extents, { ...options, ...editing }));
-        return { status, isMerged: isMerged || !isSameVersion(target, base) };
+        return { ...committed, isMerged: committed.isMerged || !isSameVersion(target, base) };
       } catch (error) {
         if (!isOvertaken(error) || !isRepeatable || attempt === ATTEMPTS_MAX) throw error;
       }
@@ -344,11 +348,26 @@ export class Draft {
     }
   }
 
-  async #commitWhole(replaced?: FileStatus): Promise<Committed> {
+  async #commitWhole(replaced: FileStatus | undefined, isEarly: boolean): Promise<Committed> {
     const [upload, versions, bytes] = [this.#upload, this.#versions, this.over(NO_BYTES)];
-    if (upload === null) return versions.write(bytes, this.#staging, replaced);
-    if (upload.lengthBytes === 0) await upload.fill(bytes);
-    return versions.publish(upload, replaced, this.attributes);
+    try {
+      if (upload === null) return await versions.write(bytes, this.#staging, { replaced, isEarly });
+      if (upload.lengthBytes === 0) await upload.fill(bytes);
+      return await versions.publish(upload, { replaced, isEarly, attributes: this.attributes });
+    } catch (refusal) {
+      const isStreamed =
+        mayBeRefusal(refusal) && (upload?.isStreamed ?? (await versions.streamsToStore()));
+      // NOT_FOUND means that others have replaced the file.
+      if (!isStreamed || isOvertaken(refusal)) throw refusal;
+      return { ...(await this.#queue(replaced).catch(() => Promise.reject(refusal))), refusal };
+    }
+  }
+
+  /** Writes a version again as write-back, after the store has refused its stream. */
+  async #queue(replaced: FileStatus | undefined): Promise<Committed> {
+    if (this.#upload !== null && this.extents.uses(this.#upload)) await this.detach();
+    const queued = { writeType: "ASYNC_THROUGH", persistWaitMs: 0, mayOverflow: true } as const;
+    return this.#versions.write(this.over(NO_BYTES), { ...this.#staging, ...queued }, { replaced });
   }
 
   /** Others have replaced the new file, so the draft now changes theirs. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Instant, NewAttributes, PosixAttributes } from "../../../base/common/posix.ts";
@@ -35,9 +35,9 @@ import { VersionReader } from "./version_reader.ts";
 /** Other hosts see appended bytes after this time. */
 const APPENDED_MS = 1000;
 const RETRY_MS = 1000;
-/** No program waits for these commits, so they do not wait for the store. */
-const EARLY: readonly Trigger[] = ["timer", "fullSpool", "mixedWrite"];
-/** The edits of a write-through must then outlive a worker until the store has them. */
+/** These commits do not wait for the store. The writer's close does. */
+const EARLY: readonly Trigger[] = ["timer", "fullSpool", "mixedWrite", "read", "unlink"];
+/** Their edits must then outlive a worker until the store has them. */
 const DEFERRED = { writeType: "ASYNC_THROUGH", hasSpareReplica: true } as const;
 
 const emptyPatch = (): DraftState => ({ kind: "patch", order: "sequential" });
@@ -49,7 +49,7 @@ export type OpenFileParts = DraftParts & {
   readonly commitIntervalMs: number;
   /** Whether readers of large files bypass the page cache. */
   readonly streams: boolean;
-  /** A commit has failed, and its changes are dropped. */
+  /** A commit has failed. Its changes are dropped, unless only the store has refused them. */
   readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
 };
 
@@ -66,8 +66,8 @@ export class OpenFile implements OpenVersion {
   status: FileStatus;
   /** This mount has removed its last name, so changes stay here. */
   isRemoved = false;
-  /** A write-through file was committed without waiting for its under store. */
-  awaitsStore = false;
+  /** The number of early commits, and of those that the under store is known to have. */
+  readonly #early = { count: 0, storedCount: 0 };
   readonly #parts: OpenFileParts;
   readonly #turns = new Semaphore(1);
   #turnCount = 0;
@@ -115,6 +115,18 @@ export class OpenFile implements OpenVersion {
   /** The previous process has lost some of its first content, and it is not marked yet. */
   get isUnfinished(): boolean {
     return this.#firstContent.isLost;
+  }
+
+  /** A commit has not waited for the under store, so a writer's close must. */
+  get awaitsStore(): boolean {
+    return this.#early.storedCount < this.#early.count;
+  }
+
+  /** Runs a wait for the under store, which covers the commits that have ended by now. */
+  async whileStoring(wait: () => Promise<void>): Promise<void> {
+    const count = await this.inTurn(async () => this.#early.count);
+    await wait();
+    this.#early.storedCount = Math.max(this.#early.storedCount, count);
   }
 
   get hasOnlyAppends(): boolean {
@@ -191,7 +203,7 @@ export class OpenFile implements OpenVersion {
     const [draft, { kept, creator }] = [draftOf(row), row];
     const { view, spool, onLost } = this.#parts;
     this.isRemoved = row.isRemoved;
-    this.awaitsStore = row.awaitsStore;
+    if (row.awaitsStore) this.#early.count += 1;
     this.#wasEmptied = row.wasEmptied;
     if (creator !== null) this.#firstContent.begin(creator, draft === "volatile" && !row.isRemoved);
     this.#lastWrite = row.lastWrite;
@@ -510,8 +522,9 @@ export class OpenFile implements OpenVersion {
   async #commit(draft: Draft, part: "all" | "empty", trigger: Trigger): Promise<void> {
     const [{ node }, { view }] = [this, this.#parts];
     const files = EARLY.includes(trigger) && (await this.clientOf(draft.author)).files;
-    const defers = files && storesInUfs(await files.writeTypeAt(this.status.path));
-    this.awaitsStore ||= defers;
+    const writeType = files ? await files.writeTypeAt(this.status.path) : null;
+    const defers = writeType !== null && (writeType === "DEFAULT" || storesInUfs(writeType));
+    if (defers) this.#early.count += 1;
     this.#wasEmptied &&= part === "all";
     const hasPages = node.pagesVersion === versionOf(this.status);
     const isLog = this.hasOnlyAppends;
@@ -520,7 +533,7 @@ export class OpenFile implements OpenVersion {
     this.#parts.recorder.flush();
     const options = defers ? DEFERRED : {};
     const commit = draft[part === "all" ? "commit" : "commitEmpty"](this.status, options);
-    const { status, isMerged } = await this.#orLose(draft, commit);
+    const { status, isMerged, refusal } = await this.#orLose(draft, commit);
     view.changed(node);
     this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);
     // Other hosts may share a log, or have written to the file.
@@ -529,6 +542,17 @@ export class OpenFile implements OpenVersion {
     if (isMerged || !hasPages) this.#dropPages();
     else node.pagesVersion = versionOf(status);
     await closing;
+    if (refusal !== undefined) this.#reportKept(refusal, defers);
+  }
+
+  /** The version is queued, so the writer's close waits for it, unless this is that close. */
+  #reportKept(refusal: unknown, isEarly: boolean): void {
+    if (isEarly) return;
+    const { code } = fuseErrorOf(refusal, { NOT_FOUND: "EIO", FAILED_PRECONDITION: "EIO" });
+    const message = `${messageOf(refusal)}. The file stays in the cache, and its upload is tried again`;
+    const error = new FuseError(code, new RockpoolError("UNKNOWN", message));
+    this.#parts.onLost(this, error, false);
+    throw error;
   }
 
   /** As on a local disk, changes that could not be written are reported and not tried again. */

@@ -439,13 +439,18 @@ export class OpenFiles {
     if (change === "none") return reportFailure(handle);
     const isOwn = change !== "opened" && isSameProcess(handle.pid, pid);
     if (!isOwn && !file.isUnfinished && writesFile(handle.pid, file.node.inode)) return;
-    await this.#commit(handle);
-    if (file.awaitsStore) await this.#persist(handle);
+    await this.#commit(handle, async () => {
+      if (!file.awaitsStore) return;
+      const isDefault = (await handle.client.files.writeTypeAt(file.status.path)) === "DEFAULT";
+      await this.#persist(handle, isDefault);
+    });
   }
 
-  async #commit(handle: Handle): Promise<void> {
+  /** @param after until it has ended, a close of a copy of the descriptor commits, too */
+  async #commit(handle: Handle, after?: () => Promise<void>): Promise<void> {
     try {
       await handle.file.commit({ isMidway: true });
+      if (handle.failure === null) await after?.();
     } finally {
       // Another thread may have written meanwhile.
       if (handle.file.isSettled) this.#setChange(handle, "none");
@@ -463,17 +468,20 @@ export class OpenFiles {
     await this.#persist(handle);
   }
 
-  async #persist({ file, identity }: Handle): Promise<void> {
-    file.awaitsStore = false;
-    // A version that has replaced the committed one may contain its bytes.
-    for (let { id } = file.status; !file.isRemoved; ) {
-      const now = await answering(this.#view.refresh(identity, file.node, PERSISTED), {
-        FAILED_PRECONDITION: "EIO",
-      });
-      if (now !== null) file.observe(now.status, now.askedAt);
-      if (now?.status.persistence !== "TO_BE_PERSISTED" || now.status.id === id) return;
-      id = now.status.id;
-    }
+  /** @param unlessWriteBack leaves the file to the queue in a job's staging directory */
+  #persist({ file, identity }: Handle, unlessWriteBack = false): Promise<void> {
+    const options = { ...PERSISTED, unlessWriteBack };
+    return file.whileStoring(async () => {
+      // A version that has replaced the committed one may contain its bytes.
+      for (let { id } = file.status; !file.isRemoved; ) {
+        const now = await answering(this.#view.refresh(identity, file.node, options), {
+          FAILED_PRECONDITION: "EIO",
+        });
+        if (now !== null) file.observe(now.status, now.askedAt);
+        if (now?.status.persistence !== "TO_BE_PERSISTED" || now.status.id === id) return;
+        id = now.status.id;
+      }
+    });
   }
 
   /** The last descriptor of an open is closed. No program waits for this. */

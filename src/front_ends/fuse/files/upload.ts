@@ -6,7 +6,7 @@
 
 import { InvariantError } from "../../../base/common/invariant.ts";
 import { CHUNK_BYTES } from "../../../base/common/limits.ts";
-import { type FileStatus, storesInUfs } from "../../../client/file_status.ts";
+import type { FileStatus } from "../../../client/file_status.ts";
 import type { CreateFileOptions, FileSystem, Patch } from "../../../client/file_system.ts";
 import type { Publication } from "../../../client/master_options.ts";
 import type { Guard } from "../../../client/session/guard.ts";
@@ -57,7 +57,7 @@ export class Upload implements Bytes {
     let guard: Guard | null = null;
     const out = await files
       .guarded(() => guard)
-      .createFile(path, { isRecursive: false, ...options });
+      .createFile(path, { isRecursive: false, sendsOnlyBlocks: true, ...options });
     guard = {};
     return new Upload(out, options.isRewrite !== true, holder);
   }
@@ -67,8 +67,17 @@ export class Upload implements Bytes {
     return this.#out.status;
   }
 
-  get isWriteThrough(): boolean {
-    return storesInUfs(this.#out.writeType);
+  /** Its bytes go to the store in a stream. They cannot be amended, nor be queued instead. */
+  get isStreamed(): boolean {
+    return this.#out.isStreamed;
+  }
+
+  get isStoredFirst(): boolean {
+    return this.#out.isStoredFirst;
+  }
+
+  get isDefault(): boolean {
+    return this.#out.writeType === "DEFAULT";
   }
 
   /** The leader's last whole millisecond, since others may still make a change in this one. */
@@ -76,7 +85,7 @@ export class Upload implements Bytes {
     return changedMsOf(this.status) + Math.floor(performance.now() - this.#begunMs) - 1;
   }
 
-  /** Lets a write-through be detached. THROUGH evicts nothing for that. Precedes the first byte. */
+  /** Lets a stream be detached. THROUGH evicts nothing for that. Precedes the first byte. */
   async retain(): Promise<void> {
     if (this.#out.writeType === "CACHE_THROUGH") this.#out.retainBlocks();
     if (this.#out.writeType !== "THROUGH") return;
@@ -85,7 +94,7 @@ export class Upload implements Bytes {
   }
 
   allowOverflow(options?: { readonly isSpareOnly: boolean }): void {
-    if (!this.isWriteThrough) this.#out.retainBlocks(options);
+    if (!this.isStreamed) this.#out.retainBlocks(options);
   }
 
   noteChange(offsetBytes: number): void {

@@ -3,8 +3,16 @@
  * @module
  */
 
-import { hasReason, ignoring, isRockpoolError } from "../../../base/common/errors.ts";
+import { conflictPathOf } from "../../../base/common/conflict_path.ts";
+import {
+  hasReason,
+  ignoring,
+  isRockpoolError,
+  RockpoolError,
+} from "../../../base/common/errors.ts";
+import { mark } from "../../../base/common/marks.ts";
 import { SIGNATURE_BYTES_MAX, xattrOfEncoding } from "../../../base/common/object_headers.ts";
+import { parsePath } from "../../../base/common/path.ts";
 import type { NewAttributes } from "../../../base/common/posix.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
@@ -18,14 +26,29 @@ import type { Node } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import { hasAttributes } from "./deferred_attributes.ts";
 import type { Bytes, Extents } from "./extents.ts";
+import { mayBeRefusal } from "./refusals.ts";
 import { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 
 /** An edit waits this long for the host that has just created the file. */
 const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
 
-/** `isMerged`: the file also has changes of others, which the kernel's pages lack. */
-export type Committed = { readonly status: FileStatus; readonly isMerged: boolean };
+export type Committed = {
+  readonly status: FileStatus;
+  /** The file also has changes of others, which the kernel's pages lack. */
+  readonly isMerged: boolean;
+  /** Why the store does not have the version, which is queued instead. */
+  readonly refusal?: unknown;
+};
+
+export type Publishing = {
+  /** The only version that may be replaced. */
+  readonly replaced?: FileStatus | undefined;
+  /** Those of a new file. */
+  readonly attributes?: NewAttributes | undefined;
+  /** No program waits for the commit, so by default it does not wait for the store. */
+  readonly isEarly?: boolean;
+};
 
 /** `staging` is for a whole version, if the file cannot be edited. */
 type Editing = EditOptions & { readonly isAppend: boolean; readonly staging: CreateFileOptions };
@@ -70,16 +93,28 @@ export class Versions {
     });
   }
 
-  /** @param replaced the only version that may be replaced @param attributes of a new file */
-  async publish(upload: Upload, replaced?: FileStatus, attributes?: NewAttributes) {
+  /** A version that its store refuses is queued instead, unless it is streamed. */
+  async publish(upload: Upload, how: Publishing): Promise<Committed> {
+    try {
+      return await this.#publish(upload, how, how.isEarly === true && upload.isDefault);
+    } catch (refusal) {
+      if (!upload.isStoredFirst || upload.isStreamed || !mayBeRefusal(refusal)) throw refusal;
+      if (isRockpoolError(refusal, "ALREADY_EXISTS")) throw await this.#yieldName(upload, refusal);
+      const queued = await this.#publish(upload, how, true).catch(() => Promise.reject(refusal));
+      mark("mount.refusedFileKept");
+      return { ...queued, refusal };
+    }
+  }
+
+  async #publish(upload: Upload, { replaced, attributes }: Publishing, isWriteBack: boolean) {
     const [{ cluster, address }, node, sessionId] = [this.#view, this.#node, this.fence];
     const publishAt = (_: FileSystem, path: string) => {
       const ifUnchanged = replaced && [{ path, id: replaced.id, revision: replaced.revision }];
       const guard = { sessionId, nodes: [{ path, nodeId: node.nodeId }] };
-      return upload.publish(guard, { path, ...(ifUnchanged && { ifUnchanged }) });
+      return upload.publish(guard, { path, isWriteBack, ...(ifUnchanged && { ifUnchanged }) });
     };
     const status = await (upload.isNamed
-      ? upload.publish({ sessionId }, { attributes })
+      ? upload.publish({ sessionId }, { attributes, isWriteBack })
       : address.byIdentity(this.author, node, publishAt));
     // Blocks that stay are evicted in time.
     if (upload.hasSurplusBlocks)
@@ -87,13 +122,31 @@ export class Versions {
     return { status, isMerged: false };
   }
 
+  /** An external file keeps the name, and the bytes go beside it. @returns the error to report */
+  async #yieldName(upload: Upload, taken: RockpoolError): Promise<RockpoolError> {
+    if (upload.lengthBytes === 0) return taken;
+    const path = conflictPathOf(parsePath(this.#node.path), upload.status.id);
+    const kept = await upload.publish({}, { path, isOverwrite: false }).catch(ignoring());
+    if (kept === undefined) return taken;
+    const message = `${taken.message}. The new bytes are in ${path}`;
+    return new RockpoolError(taken.status, message, taken.remedy, { cause: taken });
+  }
+
   /** Stages and publishes a whole version. */
-  write(bytes: Bytes, staging: CreateFileOptions, replaced?: FileStatus): Promise<Committed> {
+  write(bytes: Bytes, staging: CreateFileOptions, how: Publishing = {}): Promise<Committed> {
     return writeReplayable(bytes.lengthBytes, async (lease) => {
       const upload = await this.stage(bytes, { ...staging, ...lease });
-      const send = () => upload.fill(bytes).then(() => this.publish(upload, replaced));
+      const send = () => upload.fill(bytes).then(() => this.publish(upload, how));
       return send().finally(() => upload.discard());
     });
+  }
+
+  /** Whether whole versions go to the store in a stream. */
+  async streamsToStore(): Promise<boolean> {
+    const path = this.#node.path;
+    return (
+      (await this.#view.cluster.as(this.author, (files) => files.writeTypeAt(path))) === "THROUGH"
+    );
   }
 
   /** Appends or patches, once the file's creator has completed it. */
@@ -125,7 +178,9 @@ export class Versions {
         const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
         if (!(isFull || hasReason(error, "NOT_EDITABLE")) || !isInPlace) throw error;
         const old = new VersionReader(files.openKnown(target));
-        return this.write(changes.over(old), staging, target).finally(() => old.close());
+        return this.write(changes.over(old), staging, { replaced: target }).finally(() =>
+          old.close(),
+        );
       }
     };
     return cluster.asOpener(this.author, (identity) =>

@@ -72,7 +72,9 @@ export class FirstContent<File extends OpenFile> {
     const now = (await view.refresh(creator, file.node))?.status;
     if (now?.id !== file.status.id) return;
     const versions = new Versions(view, file.node, creator);
-    const status = now.isCompleted ? now : (await versions.write(NO_BYTES, {}, now)).status;
+    const status = now.isCompleted
+      ? now
+      : (await versions.write(NO_BYTES, {}, { replaced: now })).status;
     view.changed(file.node);
     file.adopt(status, view.nodes.tick());
   }
@@ -105,7 +107,7 @@ export class FirstContent<File extends OpenFile> {
     // It was never closed, so the store does not get it.
     const unqueued = { xattr, writeType: "ASYNC_THROUGH", persistWaitMs: -1 } as const;
     if (!status.isCompleted)
-      return new Versions(view, node, creator).write(NO_BYTES, unqueued, status);
+      return new Versions(view, node, creator).write(NO_BYTES, unqueued, { replaced: status });
     return view.cluster.asOpener(creator, (identity) =>
       view.address.byIdentity(identity, node, (files, path) =>
         files.setAttribute(path, { xattr }, { ifUnchanged: { path, id, revision } }),

@@ -8,8 +8,7 @@
  */
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
-import { NAME_BYTES_MAX } from "../../../base/common/limits.ts";
-import { childOf, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
+import type { Path } from "../../../base/common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
 import { withEdits } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -31,15 +30,6 @@ export type Conflict = {
   readonly formerName: string;
   readonly message: string;
 };
-
-/** Query engines skip names that begin with a dot. */
-export function conflictPathOf(path: Path, fileId: InodeId): Path {
-  const ending = `.conflict-${fileId}`;
-  const name = `.${nameOf(path)}`;
-  const buffer = new Uint8Array(NAME_BYTES_MAX - ending.length);
-  const { read } = new TextEncoder().encodeInto(name, buffer);
-  return childOf(parentOf(path), name.slice(0, read) + ending);
-}
 
 /** The conflict name among those of a file. */
 export function conflictNameOf(view: NamespaceView, file: Inode): Inode | undefined {

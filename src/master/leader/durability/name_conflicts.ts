@@ -1,30 +1,27 @@
 /**
- * Applies the conflict policy to a file whose name the store has refused
+ * Moves a queued file aside when an external writer has taken its name
  * (commands/store_ops/conflicts.ts).
  * @module
  */
 
+import { conflictPathOf } from "../../../base/common/conflict_path.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { permits } from "../../../ufs/version.ts";
-import { type Conflict, conflictPathOf } from "../../commands/store_ops/conflicts.ts";
+import type { Conflict } from "../../commands/store_ops/conflicts.ts";
 import { dependsOnStore, queuedVersionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
-import type { UfsLoader } from "../sync/ufs_loader.ts";
-
-export type ConflictParts = LeaderParts & { readonly loader: Pick<UfsLoader, "renamesOnConflict"> };
 
 /** @returns whether the file has got a conflict name */
-export async function resolveConflict(parts: ConflictParts, fileId: InodeId): Promise<boolean> {
-  const { state, loader, blocks, ufs, proposer, onEvent } = parts;
+export async function resolveConflict(parts: LeaderParts, fileId: InodeId): Promise<boolean> {
+  const { state, blocks, ufs, proposer, onEvent } = parts;
   const { view } = state;
   const [file, path] = [view.inode(fileId), view.pathOf(fileId)];
   if (file?.kind !== "file" || path === null) return false;
-  if (!loader.renamesOnConflict(path)) return false;
   // The uncached blocks of an edited file were lost with its stored version.
   const blockIds = dependsOnStore(file) ? [file, queuedVersionOf(file)].flatMap(blockIdsOf) : [];
   if (blockIds.some((id) => blocks.locationsOf(id).length === 0)) return false;

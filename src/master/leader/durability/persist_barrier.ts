@@ -28,6 +28,7 @@ import type { JournaledPersistQueue } from "./persist_queue.ts";
 import type { FailedAttempt } from "./persist_scheduler.ts";
 import { mayBeAway } from "./persist_task.ts";
 import { successorsOf } from "./successors.ts";
+import type { WriteBack } from "./write_back.ts";
 
 /** Files of one barrier that are ahead of the queue at a time. */
 const WINDOW = 16;
@@ -36,13 +37,18 @@ const ATTEMPTS_MAX = 3;
 const HURRY_MS = 2000;
 /** A delete waits so long for a silent worker that has the files of other clients. */
 const STRANDED_MS_MAX = 20_000;
+/** With write-back, every wait ends when a worker has been silent so long. A restart is shorter. */
+const DEAD_MS = 45_000;
 const BLOCKERS_MAX = 100;
 
 const STRANDED_REMEDY =
   "Start that worker, or remove its file, or skip the check with `rockpool fs rm -U`";
 
 type Waiter = Pick<Call, "givenUp" | "times">;
-type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
+type Parts = LeaderParts & {
+  readonly queue: Pick<JournaledPersistQueue, "scheduler">;
+  readonly writeBack: Pick<WriteBack, "isChosen">;
+};
 
 export class PersistBarrier {
   readonly writes: ClientWrites;
@@ -82,6 +88,16 @@ export class PersistBarrier {
       if (conflict.nodeId === nodeIdOf(file)) throw conflictError("Cannot persist", conflict);
   }
 
+  /** Like `sync`, after a change that has been made: the error must not look like a rejection. */
+  async afterChange(call: Call, fileId: InodeId): Promise<void> {
+    try {
+      await this.sync(call, fileId);
+    } catch (cause) {
+      if (!isRockpoolError(cause) || cause.status === "UNAVAILABLE") throw cause;
+      throw new RockpoolError("UNKNOWN", cause.message, cause.remedy, { cause });
+    }
+  }
+
   async #forName(call: Call, fileId: InodeId): Promise<void> {
     const { state, pause } = this.#parts;
     const file = state.view.inode(fileId);
@@ -89,6 +105,11 @@ export class PersistBarrier {
     if (path === null) return;
     const failed = await this.persist(call, [fileId]);
     if (failed === null) return;
+    if (this.#parts.writeBack.isChosen(call, path) && this.#isStranded(fileId, DEAD_MS)) {
+      const remedy = "Start that worker, or write the file again";
+      const message = `Cannot persist ${path}: a worker with its only copy is silent. ${remedy}`;
+      throw new RockpoolError("FAILED_PRECONDITION", message, remedy);
+    }
     const remedy = "It is tried again; see `rockpool fsadmin report changes`";
     throw errorOf(failed, `Cannot persist ${path}`, remedy);
   }
@@ -113,8 +134,9 @@ export class PersistBarrier {
     const remedy = `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``;
     if (!this.#isStranded(failed.fileId)) throw errorOf(failed, what, remedy);
     this.#blockers.setNewest(failed.fileId, true);
-    // Its writer needs that worker anyway.
-    if (this.writes.hasWritten(call, failed.fileId)) throw errorOf(failed, what, remedy);
+    // Its writer needs that worker anyway, and so waits for a restart.
+    if (this.writes.hasWritten(call, failed.fileId) && !this.#isStranded(failed.fileId, DEAD_MS))
+      throw errorOf(failed, what, remedy);
     const message = `${what}, and a worker with its only copy is silent. ${STRANDED_REMEDY}`;
     this.#parts.onEvent({ kind: "deleteBlocked", path, message });
     throw new RockpoolError("FAILED_PRECONDITION", message, STRANDED_REMEDY);
@@ -127,8 +149,8 @@ export class PersistBarrier {
     return [...this.#blockers.entries()].flatMap(([id]) => this.#parts.state.view.pathOf(id) ?? []);
   }
 
-  #isStranded(fileId: InodeId): boolean {
-    return (this.#parts.queue.scheduler?.strandedMs(fileId) ?? 0) >= STRANDED_MS_MAX;
+  #isStranded(fileId: InodeId, forMs = STRANDED_MS_MAX): boolean {
+    return (this.#parts.queue.scheduler?.strandedMs(fileId) ?? 0) >= forMs;
   }
 
   /**

@@ -20,11 +20,12 @@ import type { FileInode } from "../../model/inode.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
+import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
-import { type ConflictParts, resolveConflict } from "./name_conflicts.ts";
+import { resolveConflict } from "./name_conflicts.ts";
 import { NewNames } from "./new_names.ts";
 import type { AttachedScheduler, PersistQueue, WaitingFile } from "./persist_scheduler.ts";
 import { mayBeAway, type PersistTask } from "./persist_task.ts";
@@ -41,7 +42,7 @@ const SMALL_OBJECT_BYTES = 256 * 1024;
 
 const MOVING = new Set<Command["kind"]>(["rename", "renameToPersist", "remove", "removeUnchecked"]);
 
-type Parts = ConflictParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
+type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
   readonly staged: StagedPersists;

@@ -24,10 +24,10 @@ import { InvariantError, invariant } from "../../../base/common/invariant.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Timer, World } from "../../../base/world/ports.ts";
 import type { BlockMaster } from "../../model/api.ts";
-import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { Batches } from "./batches.ts";
+import { heldBytesOf, NO_HOLDER } from "./holders.ts";
 import {
   mayBeAway,
   type PersistResult,
@@ -122,12 +122,6 @@ const REASON_MAX = 1000;
 /** A store counts as away when it has not taken a file for so long, although it was given some. */
 const SILENCE_MAX_MS = 10_000;
 
-const NO_HOLDER = new RockpoolError(
-  "UNAVAILABLE",
-  "No reachable worker has one of its blocks",
-  undefined,
-  { reason: "NO_REPLICA" },
-);
 const NOT_RENAMED = new RockpoolError(
   "UNAVAILABLE",
   "The under store has yet to move it into place",
@@ -312,7 +306,7 @@ export class PersistScheduler {
     for (const fileId of fileIds) {
       if (this.#running.has(fileId)) continue;
       const task = this.#find(fileId)?.read() ?? null;
-      if (task === null || this.#heldBytes(task, live) === null) {
+      if (task === null || heldBytesOf(task, this.#parts.blocks, live) === null) {
         failed ??= { fileId, error: task === null ? NOT_RENAMED : NO_HOLDER };
         continue;
       }
@@ -512,28 +506,12 @@ export class PersistScheduler {
     return running.share;
   }
 
-  /** How many bytes of a file each live worker has; null when no worker has one of its blocks. */
-  #heldBytes(
-    { blocks }: PersistTask,
-    live: ReadonlyMap<WorkerId, WorkerNetAddress>,
-  ): Map<WorkerId, number> | null {
-    const isAnyAble = blocks.every(({ isStored }) => isStored);
-    const held = new Map(isAnyAble ? [...live.keys()].map((id) => [id, 0]) : []);
-    for (const { blockId, lengthBytes, isStored = false } of blocks) {
-      const holders = this.#parts.blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
-      if (holders.length === 0 && !isStored) return null;
-      for (const { workerId } of preferResponsive(holders))
-        held.set(workerId, (held.get(workerId) ?? 0) + lengthBytes);
-    }
-    return held;
-  }
-
   /**
    * Of the live workers with a free slot, the one with most of the file; if several, the one with
    * the fewest tasks.
    */
   #pickWorker(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): WorkerId | null {
-    const held = this.#heldBytes(task, live);
+    const held = heldBytesOf(task, this.#parts.blocks, live);
     if (held === null) return null;
     const taken = this.#takenSlots(this.#stateOf(task.mountId));
     let best: { readonly id: WorkerId; readonly bytes: number; readonly count: number } | null =

@@ -7,6 +7,7 @@ import { isRockpoolError, statusName } from "../../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
 import type { BlockId, InodeId } from "../../../base/common/ids.ts";
 import type { NewHeaders } from "../../../base/common/object_headers.ts";
+import type { StagedUpload } from "../../../base/common/staging.ts";
 import { S3Error } from "../../../ufs/s3/s3_errors.ts";
 import type { HeldObject, Publishable } from "../../../ufs/under_file_system.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";
@@ -31,6 +32,10 @@ export type PersistTask = {
     /** Any worker can read it from the under store. */
     readonly isStored?: boolean;
   }[];
+  /** The further blocks of a file that is still being written. The upload fails if this throws. */
+  readonly laterBlocks?: AsyncIterable<PersistTask["blocks"]> | undefined;
+  /** Called when the worker has begun a multipart upload under a write lease. */
+  readonly onBegun?: (upload: StagedUpload) => void;
   /** The bytes of a file without blocks. */
   readonly content?: Uint8Array;
   readonly owner: string;

@@ -157,10 +157,12 @@ export class FileEdits {
   }
 
   /** Waits until the under store has the current revision, or the file is removed. */
-  async persist(call: Call, fileId: InodeId): Promise<FileInfo | null> {
-    await this.#parts.journal.readBarrier();
+  async persist(call: Call, fileId: InodeId, unlessWriteBack = false): Promise<FileInfo | null> {
+    const { journal, state, barrier, writeBack } = this.#parts;
+    await journal.readBarrier();
     this.#checkWriter(call, fileId);
-    await this.#parts.barrier.sync(call, fileId);
+    const path = unlessWriteBack ? state.view.pathOf(fileId) : null;
+    if (path === null || !writeBack.appliesTo(call, path)) await barrier.sync(call, fileId);
     return this.#infoOf(call, fileId);
   }
 

@@ -22,7 +22,13 @@ import { deferred, orTimeout } from "../../../base/world/waiting.ts";
 import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
-import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../../model/intent.ts";
+import {
+  type ActionOf,
+  type IntentAction,
+  type IntentRow,
+  isMove,
+  ufsPathsOf,
+} from "../../model/intent.ts";
 import { isUfsWithin, ufsParentOf } from "../../model/mount_table.ts";
 import { pastRefusal } from "../../model/past_refusals.ts";
 import { inodeAt } from "../../model/store_paths.ts";
@@ -105,6 +111,12 @@ export function describe(action: IntentAction): string {
   const isFile = kind === "removeFile" || kind === "removeVersions";
   const what = isFile ? "remove" : "toUfsPath" in action ? "rename" : kind;
   return `${what} ${ufsPathsOf(action).join(" ")}`;
+}
+
+/** Whether a worker may be the one that sends the request of an action. */
+function mayBeHeld(action: IntentAction): action is ActionOf<"commitFile" | "publish"> {
+  if (action.kind === "publish") return action.staged.kind === "inline" && action.lengthBytes > 0;
+  return action.kind === "commitFile" && action.tempUfsPath !== null;
 }
 
 function covers(above: readonly string[], below: readonly string[]): boolean {
@@ -232,6 +244,12 @@ export class UfsIntents {
   ended(id: number): Promise<void> {
     const pending = this.#pending.get(id);
     return new Promise((resolve) => (pending ? pending.waiters.add(resolve) : resolve()));
+  }
+
+  /** Resolves once no intent publishes a write-through file, without a timeout. */
+  async publicationEnded(fileId: InodeId): Promise<void> {
+    for (const { id, action } of this.#pending.values())
+      if (action.kind === "publish" && action.fileId === fileId) await this.ended(id);
   }
 
   /** Like `ended`. @returns false also when its outcome is unknown */
@@ -399,8 +417,9 @@ export class UfsIntents {
   }
 
   #poolOf(action: IntentAction, mountId: number | null): string | null {
-    if (action.kind !== "commitFile") return `${mountId}`;
-    return this.#parts.stagedOf(action)?.kind === "held" ? null : `${mountId} persists`;
+    if (action.kind !== "commitFile" && action.kind !== "publish") return `${mountId}`;
+    if (this.#parts.stagedOf(action)?.kind === "held") return null;
+    return action.kind === "publish" ? `${mountId}` : `${mountId} persists`;
   }
 
   #runningMaxAt(ufsPath: string): number {
@@ -410,7 +429,7 @@ export class UfsIntents {
 
   #leaseEndOf(action: IntentAction): number {
     const { ufs, world } = this.#parts;
-    if (action.kind !== "commitFile" || action.tempUfsPath === null) return -Infinity;
+    if (!mayBeHeld(action)) return -Infinity;
     const isBucket = storeIfUsable(ufs, action.ufsPath)?.capabilities.objects !== undefined;
     return isBucket ? world.clock.monotonicMs() + PUT_ENDED_MS : -Infinity;
   }

@@ -8,14 +8,12 @@ import { UserKeys } from "../../../base/conf/user_keys.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { propertyAt } from "../../model/path_properties.ts";
 
-type ConflictPolicy = "AUTO" | "RENAME" | "RETRY";
 type Configured = ReturnType<NamespaceView["pathConfigurations"]>;
 
 /** The current values for paths without a setting of their own. */
 export type ClusterSettings = {
   readonly syncIntervalMs: () => number;
   readonly cachesAbsence: () => boolean;
-  readonly conflictPolicy: () => ConflictPolicy;
 };
 
 /** What is set at or above a path; null for nothing. */
@@ -43,13 +41,6 @@ export class PathSettings {
 
   cachesAbsence(path: Path): boolean {
     return this.#ownAt(path).cachesAbsence ?? this.#cluster.cachesAbsence();
-  }
-
-  renamesOnConflict(path: Path): boolean {
-    const { key, type } = UserKeys.conflictPolicy;
-    const own = propertyAt(this.#view.pathConfigurations(), path, key);
-    const policy = type.parse(own ?? "") ?? this.#cluster.conflictPolicy();
-    return policy === "AUTO" ? this.cachesAbsence(path) : policy === "RENAME";
   }
 
   #ownAt(path: Path): Own {

@@ -461,10 +461,6 @@ export class UfsLoader {
     return syncIntervalMs ?? this.#settings.syncIntervalMs(path);
   }
 
-  renamesOnConflict(path: Path): boolean {
-    return this.#settings.renamesOnConflict(path);
-  }
-
   /**
    * Falls back to cached metadata if the store fails or is silent, unless the sync is forced. A
    * periodic sync also skips a path that the cluster is changing there: readers see the old state.

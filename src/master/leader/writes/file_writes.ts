@@ -29,6 +29,7 @@ import {
   removedOnceCreated,
 } from "../../../base/common/written_file_error.ts";
 import { firstResult } from "../../commands/first_results.ts";
+import { conflictNameOf } from "../../commands/store_ops/conflicts.ts";
 import { storedParents } from "../../commands/writes/open.ts";
 import type {
   Call,
@@ -42,7 +43,7 @@ import type {
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
-import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
+import { type DedupeRow, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
 import { REWRITTEN } from "../../model/new_headers.ts";
@@ -54,6 +55,7 @@ import { SYSTEM } from "../proposer.ts";
 import { quotaLeftFor } from "../quotas/quota_claims.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
+import { type BlockUploads, stagedModeOf } from "./block_uploads.ts";
 import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { prepareToMake } from "./new_paths.ts";
@@ -69,6 +71,7 @@ export type FindReceipt = (fileId: InodeId) => Promise<string>;
 type Parts = CallParts & {
   readonly leases: LeaseKeeper;
   readonly lazy: LazyLeases;
+  readonly uploads: BlockUploads;
   readonly findReceipt: FindReceipt | undefined;
 };
 
@@ -91,12 +94,14 @@ export class FileWrites {
   }
 
   async open(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile> {
-    const { state, intents, lazy, markers, change, isReady, begin } = this.#parts;
+    const { state, intents, lazy, uploads, markers, change, isReady, begin } = this.#parts;
     if (!isReady()) await begin();
     const { view } = state;
     const open = this.#openCommand(call, path, options);
+    const look = () => this.#lookBeforeOpen(call, open);
+    const isSmallPut = options.isThrough && options.isReplayable && open.placement === "staged";
     const prepare = () =>
-      prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
+      prepareToMake(this.#parts, call, path, isSmallPut ? "object" : "file", look);
     const mayBeLazy = options.isReplayable === true && !markers.isMarker(path);
     const granted = mayBeLazy ? await lazy.grant(call, open, prepare) : null;
     if (granted !== null) {
@@ -111,6 +116,8 @@ export class FileWrites {
     });
     invariant(value.kind === "inode", "a created file has an id");
     if (open.writeType === "through") {
+      const isOpen = leaseOf(view, value.id) !== null;
+      if (isOpen && (options.isAsyncPersist || options.sendsOnlyBlocks)) uploads.expect(value.id);
       // The worker needs the directory, which the store may still be creating.
       const ufsPath =
         leaseOf(view, value.id)?.staging?.ufsPath ?? view.mounts().resolve(path).ufsPath;
@@ -122,16 +129,18 @@ export class FileWrites {
   }
 
   #openCommand(call: Call, path: Path, options: CreateFileOptions): Open {
-    const { state, world, umask } = this.#parts;
+    const { state, world, umask, writeBack } = this.#parts;
     const {
       firstBlock,
       isAsyncPersist,
-      isThrough,
+      isThrough: isAsked,
       tellsOfWriting,
-      isReplayable: _,
+      isReplayable: _isReplayable,
+      sendsOnlyBlocks: _sendsOnlyBlocks,
       placement = "named",
       ...file
     } = options;
+    const isThrough = isAsked || (isAsyncPersist && !writeBack.appliesTo(call, path));
     const digits = () => world.random.uint32().toString(16).padStart(8, "0");
     if (placement === "rewrite" && keepsHeaders(state.view.mounts().resolve(path).ufsPath))
       file.xattr = { ...file.xattr, [REWRITTEN]: new Uint8Array() };
@@ -204,7 +213,8 @@ export class FileWrites {
       path,
       name: nameOf(path),
       ufsPath: open?.lease.staging?.ufsPath ?? info.ufsPath,
-      mode: open?.lease.placement === "rewrite" ? stagedMode(there) : info.mode,
+      mode: open?.lease.placement === "rewrite" ? stagedModeOf(open, there) : info.mode,
+      storesBlocks: open?.lease.staging ? (true as const) : undefined,
       isNamed: open === null ? undefined : open.lease.placement === "named",
       isPathFree: there === null || undefined,
       firstBlockId: hasBlock && firstBlock === "given" ? firstBlockOf(id) : undefined,
@@ -252,11 +262,14 @@ export class FileWrites {
     options: CompleteFileOptions,
   ): Promise<FileInfo | undefined> {
     await this.#parts.begin();
-    const published = await this.#complete(call, path, options);
+    await this.#awaitFirstAttempt(call, path, options);
+    const published = await this.#complete(call, path, options).catch((error: unknown) => {
+      throw asResendable(error, options);
+    });
     if (published === null) return undefined;
     locateLastBlock(options, published);
     await this.#parts.markers.after(call, options.place?.path ?? path, published);
-    if (options.ufsLengthBytes !== null) await this.#storeOtherNames(call, published);
+    await this.#storeRest(call, published, options);
     const { view } = this.#parts.state;
     const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
@@ -267,18 +280,42 @@ export class FileWrites {
     return this.#parts.infoOf(view.existing(id), now);
   }
 
-  /** A write-through rewrite of a hard link has stored only one name, perhaps not its writer's. */
-  async #storeOtherNames(call: Call, fileId: InodeId): Promise<void> {
+  /** An attempt whose intent is pending may yet fail, and leave the staging to this one. */
+  async #awaitFirstAttempt(call: Call, path: Path, options: CompleteFileOptions): Promise<void> {
+    const { intents } = this.#parts;
+    if (intents.pendingCount === 0 || !options.isAsyncPersist) return;
+    for (const id of this.#firstResult(call, path, options)?.intentIds ?? [])
+      await intents.whenResolved(id, call.held);
+  }
+
+  #firstResult(call: Call, path: Path, options: CompleteFileOptions): DedupeRow | null {
+    const { principal, operationId } = call;
+    const command = unleasedCompletion(call, path, options);
+    return firstResult(this.#parts.state.store, { principal, operationId, command });
+  }
+
+  /** Whether a completion that queues its file is answered only when the store has it. */
+  #mustStore(call: Call, path: Path, options: CompleteFileOptions): boolean {
+    const { isAsyncPersist, persistWaitMs = 0, ufsLengthBytes, isThrough = false } = options;
+    if (!isAsyncPersist || persistWaitMs !== 0 || ufsLengthBytes !== null) return false;
+    return isThrough || !this.#parts.writeBack.appliesTo(call, path);
+  }
+
+  /**
+   * Waits for what the publication has left to the queue: an amended file, one that has left a
+   * staging directory while it was open, and the other names of a hard link.
+   */
+  async #storeRest(call: Call, fileId: InodeId, options: CompleteFileOptions): Promise<void> {
     const { state, barrier } = this.#parts;
-    const file = state.view.inode(fileId);
-    if (file === null || !isHardLinked(file)) return;
-    try {
-      await barrier.sync(call, fileId);
-    } catch (cause) {
-      if (!isRockpoolError(cause) || cause.status === "UNAVAILABLE") throw cause;
-      // The file is published, so the error must not look like a rejection.
-      throw new RockpoolError("UNKNOWN", cause.message, cause.remedy, { cause });
-    }
+    const { view } = state;
+    const file = view.inode(fileId) ?? view.inode(view.currentId(fileId));
+    if (file === null) return;
+    const isStoredWhole = file.persistence === "PERSISTED" && !isHardLinked(file);
+    // After a retry, it may be stored under a conflict name.
+    const path = isStoredWhole && !conflictNameOf(view, file) ? null : view.pathOf(file.id);
+    if (path === null) return;
+    const isThrough = options.ufsLengthBytes !== null && isHardLinked(file);
+    if (isThrough || this.#mustStore(call, path, options)) await barrier.afterChange(call, file.id);
   }
 
   async leasedFile(id: InodeId): Promise<LeasedFile | null> {
@@ -296,7 +333,7 @@ export class FileWrites {
 
   /** @returns the file that this call, or its first attempt, has published */
   async #complete(call: Call, path: Path, options: CompleteFileOptions): Promise<InodeId | null> {
-    const { state, leases } = this.#parts;
+    const { state, leases, uploads } = this.#parts;
     const forwarded = decodeReceipt(options.contentHash);
     const named = call.writtenFileId ?? (forwarded?.fileId as InodeId | undefined);
     const held = this.renew(call, named ?? this.#closedBy(call, path, options));
@@ -310,7 +347,7 @@ export class FileWrites {
     const receipt = this.#lacksReceipt(lease, options)
       ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
       : forwarded;
-    if (renewal !== null) renewal.staged = receipt?.staged ?? null;
+    if (renewal !== null && receipt !== null) renewal.staged = receipt.staged;
     // This may be the only copy, which readers and uploads need as soon as it is published.
     if (call.principal.user === lease.user) locateLastBlock(options, lease.fileId);
     try {
@@ -318,8 +355,14 @@ export class FileWrites {
       const plain = publishCommand(lease, now, options, receipt);
       const revision = lease.holder.isPathOnly ? 0 : options.revision;
       const command = revision === undefined ? plain : { revision, ...plain };
-      const { value } = await this.#publish(call, lease, command, options.attributes);
-      if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
+      const open = renewal && this.#storedFromBlocks(call, command, options);
+      const publish = (one: Publish) => this.#publish(call, lease, one, options.attributes);
+      const { value } = await (open ? uploads.store(open, command, publish) : publish(command));
+      if (open === null && command.ufsLengthBytes === null) {
+        if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
+        // An earlier attempt has staged bytes that the store has refused.
+        if (renewal?.staged) void leases.discardStaged(lease);
+      }
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
       // A front end has repeated a whole upload whose first attempt had succeeded.
       else if (lease.placement !== "named") await this.#revoke(call, lease, false);
@@ -328,11 +371,19 @@ export class FileWrites {
       // Alluxio's client never aborts, and no user could delete what it has staged.
       const hasStaged = lease.staging !== null || lease.placement !== "named";
       const isHarmful = hasStaged || this.#parts.markers.isMarker(path);
-      const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE";
+      const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE" && !isVoid(error);
       if (lease.holder.isPathOnly && isHarmful && isFinal && renewal !== null)
         await this.#revoke(call, lease, true).catch(() => undefined); // else it expires
       throw error;
     }
+  }
+
+  /** @returns the open file if its blocks go to the store before it is published; else null */
+  #storedFromBlocks(call: Call, command: Publish, options: CompleteFileOptions): OpenFile | null {
+    const open = this.#openFile(command.fileId);
+    if (!open?.lease.staging || open.file.extras?.edits !== undefined) return null;
+    const mustStore = this.#mustStore(call, (command.place ?? command).path, options);
+    return mustStore && this.#firstResult(call, command.path, options) === null ? open : null;
   }
 
   /** Alluxio's clients before 2.9.3 forward none, and only that tells where a staged object is. */
@@ -346,11 +397,8 @@ export class FileWrites {
 
   /** The file of a path-only client. A retry has none: its path may have a new writer by now. */
   #closedBy(call: Call, path: Path, options: CompleteFileOptions): InodeId | null {
-    const { view, store } = this.#parts.state;
-    const { principal, operationId } = call;
-    const command = unleasedCompletion(call, path, options);
-    if (firstResult(store, { principal, operationId, command }) !== null) return null;
-    return fileOfCaller(view, this.#parts.leases, call, path, {
+    if (this.#firstResult(call, path, options) !== null) return null;
+    return fileOfCaller(this.#parts.state.view, this.#parts.leases, call, path, {
       createOperation: options.createOperation ?? null,
     });
   }
@@ -379,7 +427,7 @@ export class FileWrites {
         return await change(call, this.#withAttributes(call, command, attributes), prepare);
       } catch (error) {
         const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
-        if (!isStale || place?.isOverwrite !== true) throw error;
+        if (!isStale || place?.isOverwrite !== true || isVoid(error)) throw error;
         // The store has a file that must be loaded first, which other writers' reservations delay.
         await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
         await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
@@ -515,9 +563,17 @@ function overwrittenBlocks(
   return blockIdsOf(old);
 }
 
-/** A worker stages a rewrite as its writer's file, which must not reveal more than the old one. */
-function stagedMode(old: Inode | null): number {
-  return old !== null && (old.mode & 0o044) === 0o044 ? old.mode : 0o600;
+/** Whether staged bytes were lost before the store had them. */
+function isVoid(error: unknown): error is RockpoolError {
+  const cause = hasReason(error, "STALE_VERSION") ? (error as Error).cause : error; // a RockpoolError
+  return hasReason(cause, "RESEND");
+}
+
+/** A client that cannot send its bytes elsewhere repeats the call, which stages them again. */
+function asResendable(error: unknown, options: CompleteFileOptions): unknown {
+  if (options.ufsLengthBytes !== null || !isVoid(error)) return error;
+  const status = options.mayResend === true ? "ABORTED" : "UNAVAILABLE";
+  return new RockpoolError(status, error.message, "Write the file again", { reason: "RESEND" });
 }
 
 function isStaged({ placement }: Open): boolean {

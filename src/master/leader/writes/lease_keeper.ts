@@ -101,6 +101,12 @@ export class LeaseKeeper {
     return staged?.kind === "inline" ? staged : null;
   }
 
+  /** Remembers what must be deleted unless the file is published with it. */
+  noteStaged(fileId: InodeId, staged: Staged): void {
+    const renewal = this.#renewals.get(fileId);
+    if (renewal !== undefined) renewal.staged = staged;
+  }
+
   /** The address from which a holder is connected to this leader; null when it is not. */
   peerOf(fileId: InodeId): string | null {
     const { client, peer = null } = this.#renewals.get(fileId) ?? {};

@@ -4,29 +4,50 @@
  * @module
  */
 
-import type { Path } from "../../../base/common/path.ts";
+import { type Path, parentOf } from "../../../base/common/path.ts";
 import type { Call, CreateDirectoryOptions } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { lastOf, targetOf } from "../../model/inode_tree.ts";
 import { checkTraversal } from "../../model/permissions.ts";
 import type { CallParts } from "../call_parts.ts";
+import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
 
 /** Whether the namespace knows all that the under store has in a directory. */
 const isListed = (inode: Inode) => inode.kind === "directory" && inode.isListed;
 
-/** @param look examines what is to be replaced */
+/** Whether only a path's last name is unknown, and its bucket refuses a PUT if it is taken. */
+async function isCheckedByPut({ state: { view }, ufs }: CallParts, path: Path): Promise<boolean> {
+  const walk = view.walk(path);
+  if (walk.missing.length !== 1 || lastOf(walk).persistence !== "PERSISTED") return false;
+  const objects = storeIfUsable(ufs, view.mounts().resolve(path).ufsPath)?.capabilities.objects;
+  return (await objects?.refusesTakenNames()) === true && view.walk(path).missing.length === 1;
+}
+
+/**
+ * @param kind "object": a file that gets its name by one PUT, which its writer can repeat
+ * @param look examines what is to be replaced
+ */
 export async function prepareToMake(
-  { state: { view }, loader, intents }: CallParts,
+  parts: CallParts,
   call: Call,
   path: Path,
-  kind: Inode["kind"],
+  kind: Inode["kind"] | "object",
   look?: () => Promise<void>,
 ): Promise<void> {
+  const { loader, intents } = parts;
+  const { view } = parts.state;
   for (let isKnown = false; !isKnown; ) {
     const before = lastOf(view.walk(path));
-    await loader.ensureLoadedForWrite(path, freshnessFor(call), kind);
+    if (kind === "object" && (await isCheckedByPut(parts, path)))
+      await loader.ensureLoadedForWrite(parentOf(path), freshnessFor(call), "directory");
+    else
+      await loader.ensureLoadedForWrite(
+        path,
+        freshnessFor(call),
+        kind === "object" ? "file" : kind,
+      );
     const loaded = lastOf(view.walk(path));
     await intents.whenClear([view.mounts().resolve(path).ufsPath]);
     await look?.();

@@ -30,11 +30,15 @@ export class PosixCalls {
     this.#parts = parts;
   }
 
-  link(call: Call, path: Path, dstPath: Path): Promise<FileInfo> {
-    return this.#change(call, dstPath, { kind: "link", path, dstPath }, async () => {
-      await this.#parts.loader.ensureLoaded(path, freshnessFor(call));
+  /** @param isThrough answers only when the store has a copy under the new name */
+  async link(call: Call, path: Path, dstPath: Path, isThrough = false): Promise<FileInfo> {
+    const { loader, barrier, writeBack } = this.#parts;
+    const info = await this.#change(call, dstPath, { kind: "link", path, dstPath }, async () => {
+      await loader.ensureLoaded(path, freshnessFor(call));
       await prepareToMake(this.#parts, call, dstPath, "file");
     });
+    if (isThrough || !writeBack.appliesTo(call, dstPath)) await barrier.afterChange(call, info.id);
+    return info;
   }
 
   async makeSpecial(call: Call, path: Path, options: SpecialOptions): Promise<FileInfo> {
@@ -42,7 +46,8 @@ export class PosixCalls {
     const info = await this.#change(call, path, { kind: "makeSpecial", path, ...fields }, () =>
       prepareToMake(this.#parts, call, path, "file"),
     );
-    if (isThrough) await this.#parts.barrier.sync(call, info.id);
+    const { barrier, writeBack } = this.#parts;
+    if (isThrough || !writeBack.appliesTo(call, path)) await barrier.sync(call, info.id);
     return info;
   }
 

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { OUTAGE_MAX_MS } from "../../../../src/master/leader/durability/success_markers.ts";
+import { OUTAGE_MAX_MS } from "../../../../src/master/leader/durability/job_commits.ts";
 import { bytesOf, type Content, contentOf, EMPTY } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { STAGING_DELAY_MS } from "../daemons.ts";

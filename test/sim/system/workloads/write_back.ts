@@ -76,11 +76,6 @@ export class WriteBack implements Workload {
   async start(): Promise<void> {
     const { cluster, dice } = this.#context;
     await this.#files.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
-    if (!dice.setup.cachesAbsence)
-      await this.#files.setPathDefaults(
-        ROOT,
-        new Map([["rockpool.user.file.conflict.policy", "RENAME"]]),
-      );
     this.#kernel = await cluster.mountWith("ASYNC_THROUGH", SPOOL_BYTES);
     this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), SPOOL_BYTES);
   }
