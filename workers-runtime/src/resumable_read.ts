@@ -94,10 +94,9 @@ export class ResumableRead {
   }
 
   #begin({ version, places: _, ...head }: ReadHead): Head {
-    const { id, etag } = head.status;
     this.#at = head.offset;
     this.#end = head.offset + head.length;
-    this.#wanted = { id, version, etag };
+    this.#wanted = { id: head.status.id, version };
     return head;
   }
 

@@ -198,7 +198,7 @@ export class Session {
       const welcome: Welcome = documentOf(frame);
       // Such a master would ignore the conditions of reads and writes.
       if (welcome.capabilities.includes("upload")) this.#settle?.[0](welcome);
-      else this.fail(new EdgeError("UNIMPLEMENTED", "This cluster is too old", "Upgrade it"));
+      else this.fail(new EdgeError("UNIMPLEMENTED", "Upgrade the masters"));
       this.#settle = undefined;
     } else if (type === FRAME.moved) {
       this.moved = documentOf(frame);

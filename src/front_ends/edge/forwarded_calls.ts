@@ -58,7 +58,7 @@ export class ForwardedCalls implements SingleCalls {
   /** The leader relays the bytes that this process cannot get, or says why nobody can. */
   async *#fromWorkers(caller: Caller, head: ReadHead): EdgeChunks {
     const { leader, memory, reader } = this.#deps;
-    const { status, version = "", offset, length } = head;
+    const { status, version, offset, length } = head;
     const { signal } = caller;
     let at = offset;
     try {

@@ -108,7 +108,7 @@ export type ReadHead = {
   readonly offset: number;
   readonly length: number;
   /** Names the content, whatever its path and times. */
-  readonly version?: string;
+  readonly version: string;
   /** By lower-case name. User metadata begins with `x-amz-meta-`. */
   readonly headers?: Readonly<Record<string, string>>;
   /** The store has not told the headers, so an answer without them must not be cached. */
