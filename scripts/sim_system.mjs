@@ -106,7 +106,7 @@ const SCALED = [
   ["src/front_ends/fuse/files/scratch.ts", "MEMORY_BYTES_MAX", 6000],
   ["src/front_ends/fuse/files/extents.ts", "PAGE_BYTES", 500],
   ["src/master/leader/durability/new_names.ts", "STEP_MS", 20],
-  ["src/master/leader/durability/success_markers.ts", "OUTAGE_MAX_MS", 8000],
+  ["src/master/leader/durability/job_commits.ts", "OUTAGE_MAX_MS", 8000],
 ].map(([file, name, value]) => ({
   file,
   find: new RegExp(`const ${name} = .*;`),

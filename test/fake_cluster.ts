@@ -540,7 +540,9 @@ export class FakeCluster {
             leading();
             await this.atPoint?.("Remove", "came");
             const answer = this.#once("Remove", options?.commonOptions?.operationId, () => {
-              this.#written(path, options?.commonOptions?.writtenFileId);
+              const writtenFileId = options?.commonOptions?.writtenFileId;
+              if (this.#written(path, writtenFileId).isCompleted && writtenFileId !== undefined)
+                throw new RockpoolError("ALREADY_EXISTS", `${path} is complete`);
               this.files.delete(path);
               return {};
             });

@@ -8,8 +8,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
+import { conflictPathOf } from "../../base/common/conflict_path.ts";
 import { isRockpoolError, type StatusName } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
+import type { Path } from "../../base/common/path.ts";
 import { Accounts } from "../../ufs/local/accounts.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
@@ -25,6 +27,7 @@ import type {
   UnderFileSystem,
 } from "../../ufs/under_file_system.ts";
 import type { ListOptions } from "../model/api.ts";
+import { targetOf } from "../model/inode_tree.ts";
 import {
   at,
   CREATE_FILE,
@@ -183,6 +186,20 @@ export async function rejects(work: Promise<unknown>, status: StatusName, messag
     if (message !== undefined) assert.match(error.message, message);
     return true;
   });
+}
+
+/** Asserts that a persist meets an external file at `path`. @returns our file's conflict name */
+export async function movesAside(
+  { state }: Pick<MasterFixture, "state">,
+  path: string,
+  persist: () => Promise<unknown>,
+): Promise<Path> {
+  const { id } = targetOf(state.view.walk(at(path))) ?? assert.fail(`${path} is missing`);
+  await rejects(persist(), "ABORTED", /has got a conflict name/);
+  const conflictPath = conflictPathOf(at(path), id);
+  assert.equal(state.view.pathOf(id), conflictPath);
+  assert.notEqual(state.view.persistRow(id), null, "it stays queued");
+  return conflictPath;
 }
 
 export async function list(

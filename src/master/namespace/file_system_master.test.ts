@@ -340,8 +340,13 @@ test("setAttribute() changes only the given attributes, of a tree when asked", a
     "INVALID_ARGUMENT",
   );
   await writeFile(fixture, "/t/done", [3]);
-  await fileSystem.setAttribute(root, at("/t/done"), { ...NO_CHANGE, isPersisted: true });
-  assert.equal((await fileSystem.getStatus(root, at("/t/done"), STATUS)).persistence, "PERSISTED");
+  await rejects(
+    fileSystem.setAttribute(root, at("/t/done"), { ...NO_CHANGE, isPersisted: true }),
+    "FAILED_PRECONDITION",
+    /Cannot mark \/t\/done as persisted/,
+  );
+  const { persistence } = await fileSystem.getStatus(root, at("/t/done"), STATUS);
+  assert.equal(persistence, "NOT_PERSISTED");
 });
 
 test("a pin of a directory applies to all current and future files", async () => {

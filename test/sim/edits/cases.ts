@@ -19,6 +19,7 @@ import { until, untilUncached } from "./until.ts";
 export type Case = (cluster: SimulatedCluster, random: SimRandom) => Promise<void>;
 
 const BLOCK_BYTES = 100_000;
+const WRITE_BACK = { writeType: "ASYNC_THROUGH" } as const;
 
 const read = async (files: FileSystem, path: string) => Buffer.from(await files.readFile(path));
 const readAs = (files: FileSystem, old: FileStatus) =>
@@ -60,7 +61,7 @@ async function costOf({ store }: SimulatedCluster, work: () => Promise<unknown>)
 }
 
 const editsCostTheirBlocks: Case = async (cluster) => {
-  const files = cluster.auditor;
+  const files = await cluster.connect(WRITE_BACK);
   const old = randomBytes(5.7 * BLOCK_BYTES);
   await files.writeFile("/f", old, { writeType: "THROUGH", blockSizeBytes: BLOCK_BYTES });
   const costs = async (work: () => Promise<unknown>, writtenBytes: number, fetchedBytes: number) =>
@@ -86,7 +87,7 @@ const editsCostTheirBlocks: Case = async (cluster) => {
 };
 
 const growingFileIsPersisted: Case = async (cluster) => {
-  const files = cluster.auditor;
+  const files = await cluster.connect(WRITE_BACK);
   const { status: first } = await files.appendFile("/log", "0\n");
   const { uploads } = await costOf(cluster, async () => {
     for (let line = 1; line < 100; line++)
@@ -184,7 +185,8 @@ class EditedFile {
       endBytes = Math.max(endBytes, at);
       writes.unshift(write);
     }
-    await this.#files.patchFile(this.path, { truncateBytes, lengthBytes, writes });
+    const options = this.#random.chance(0.7) ? WRITE_BACK : {};
+    await this.#files.patchFile(this.path, { truncateBytes, lengthBytes, writes }, options);
     this.bytes = next.subarray(0, lengthBytes ?? endBytes);
     for (const old of this.past) old.isPatchedSince = true;
   }

@@ -8,6 +8,7 @@ import { at, until } from "../../namespace/master_fixture.ts";
 import {
   createMaster,
   list,
+  movesAside,
   persistNext,
   REMOVE,
   rejects,
@@ -161,7 +162,7 @@ for (const end of ["refused", "dropped"])
       ufs.before = () => {};
       const isOwn = owner === "its own copy";
       if (!isOwn) master.put("a", "theirs");
-      const again = persistNext(master, "anew");
-      await (isOwn ? again : rejects(again, "ALREADY_EXISTS"));
+      const again = () => persistNext(master, "anew");
+      await (isOwn ? again() : movesAside(master, "/a", again));
       assert.equal(readFileSync(stored, "utf8"), isOwn ? "anew" : "theirs");
     });

@@ -13,12 +13,11 @@ import {
   CREATE_FILE,
   callBy,
   type MasterFixture,
-  NO_CHANGE,
   ROOT_USER,
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
-import { createMaster, REMOVE, root } from "../ufs_fixture.ts";
+import { createMaster, persistNext, REMOVE, root } from "../ufs_fixture.ts";
 import { CACHE_LEASE_MS } from "./cache_leases.ts";
 
 const [A, B] = [11n, 22n];
@@ -122,7 +121,8 @@ test("a lock needs access to its file, and keeps that from being evicted", async
     status: "PERMISSION_DENIED",
   });
   await master.sessions.setLock(root, id, lockOf(A));
-  await master.fileSystem.setAttribute(root, FILE, { ...NO_CHANGE, isPersisted: true });
+  await master.fileSystem.scheduleAsyncPersistence(root, FILE);
+  await persistNext(master, "x");
   await assert.rejects(
     master.fileSystem.remove(root, at("/d"), { ...REMOVE, isAlluxioOnly: true }),
     /locks of \/d\/f/,

@@ -20,6 +20,7 @@ import {
   createMaster,
   ended,
   list,
+  movesAside,
   newFolder,
   rejects,
   root,
@@ -128,8 +129,7 @@ test("a persist does not adopt an equal object that appears during its copy", as
   const master = await onBucket();
   await writeAsync(master, "/f", [4]);
   s3.onAsk = (asked) => (asked === "PUT f" ? s3.put("f", "same") : undefined);
-  await rejects(master.persist(), "ALREADY_EXISTS");
-  await master.fileSystem.remove(root, at("/f"), ONE_FILE);
+  await master.fileSystem.remove(root, await movesAside(master, "/f", master.persist), ONE_FILE);
   assert.deepEqual(storedFiles(), ["f"]);
 });
 
@@ -220,10 +220,14 @@ for (const [what, request, failure] of [
 ] as const)
   test(`a persist that is ${what} does not claim an equal external object`, async () => {
     const master = await persistUntil(request, failure);
+    const { id } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
     if (what === "dropped") await dropFailing(master);
     s3.put("f", "same");
     await master.recover();
-    await master.fileSystem.remove(root, at("/f"), ONE_FILE);
+    // Only the copy is repeated, meets that object, and moves the file aside.
+    const path = what === "denied at its copy" ? `/.f.conflict-${id}` : "/f";
+    assert.equal(master.state.view.pathOf(id), path);
+    await master.fileSystem.remove(root, at(path), ONE_FILE);
     assert.deepEqual(storedFiles(), ["f"]);
     assert.equal((await master.fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 4);
   });

@@ -17,6 +17,7 @@ import {
   COMPLETE,
   createMaster,
   list,
+  movesAside,
   newFolder,
   persistNext,
   REMOVE,
@@ -247,11 +248,11 @@ test("a waiting file replaces what others wrote before it, and nothing that they
   assert.equal(textAt(fixture, "d/f"), "newer");
   await replace(fixture);
   fixture.put("d/f", "of others");
-  await rejects(persistNext(fixture, "again"), "ALREADY_EXISTS");
+  const aside = await movesAside(fixture, "/d/f", () => persistNext(fixture, "again"));
   assert.equal(textAt(fixture, "d/f"), "of others");
   assert.equal(fixture.persistQueue.pending(1, null).length, 1);
   await until(() => readdirSync(fixture.root).length === 1); // no temporary file
-  await fixture.fileSystem.remove(root, at("/d/f"), REMOVE);
+  await fixture.fileSystem.remove(root, aside, REMOVE);
   assert.equal(await shownLength(fixture, "/d/f"), 9);
 });
 

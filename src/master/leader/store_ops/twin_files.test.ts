@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { hasStableInodes } from "../../../ufs/local/local_inodes.ts";
 import { LocalUnderFileSystem } from "../../../ufs/local/local_ufs.ts";
 import { at, createMasterFixture, NO_CHANGE, until } from "../../namespace/master_fixture.ts";
-import { list, newFolder, root, writeAsync } from "../ufs_fixture.ts";
+import { list, movesAside, newFolder, root, writeAsync } from "../ufs_fixture.ts";
 
 const NEEDS = "needs a file system with stable inode numbers";
 
@@ -43,6 +43,6 @@ test("an asynchronous overwrite spares another file of equal length and time", a
   const [{ fileId, tempUfsPath } = assert.fail()] = master.persistQueue.pending(1, null);
   writeFileSync(tempUfsPath, "ours");
   const report = { lengthBytes: 4, ufsFingerprint: "", tempUfsPath };
-  await assert.rejects(master.persistQueue.persisted(fileId, report), { status: "ALREADY_EXISTS" });
+  await movesAside(master, "/d/f", () => master.persistQueue.persisted(fileId, report));
   assert.equal(master.stored(), "other");
 });

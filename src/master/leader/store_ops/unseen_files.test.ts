@@ -18,6 +18,7 @@ import {
   createMaster,
   ended,
   list,
+  movesAside,
   persistNext,
   REMOVE,
   rejects,
@@ -25,7 +26,7 @@ import {
   writeAsync,
 } from "../ufs_fixture.ts";
 
-test("persisting does not replace a file of others, and waits", async () => {
+test("persisting does not replace a file of others, and moves ours aside", async () => {
   const { put, root: path, ufs, ...fixture } = createMaster();
   await writeAsync(fixture, "/f", [10]);
   const [task] = fixture.persistQueue.pending(1, null);
@@ -33,17 +34,14 @@ test("persisting does not replace a file of others, and waits", async () => {
   put("f", "theirs");
   put(task.tempUfsPath.slice(path.length + 1), "0123456789");
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath: task.tempUfsPath };
-  await rejects(
-    fixture.persistQueue.persisted(task.fileId, report),
-    "ALREADY_EXISTS",
-    /\/f exists/,
-  );
+  const persist = () => fixture.persistQueue.persisted(task.fileId, report);
+  const aside = await movesAside(fixture, "/f", persist);
   assert.equal(readFileSync(join(path, "f"), "utf8"), "theirs");
   assert.equal(fixture.persistQueue.pending(1, null)[0]?.fileId, task.fileId);
   await until(() => readdirSync(path).length === 1); // no temporary file
-  rmSync(join(path, "f"));
   await persistNext({ ...fixture, put, ufs, root: path }, "0123456789");
-  assert.equal(readFileSync(join(path, "f"), "utf8"), "0123456789");
+  assert.equal(readFileSync(join(path, aside), "utf8"), "0123456789");
+  assert.equal(readFileSync(join(path, "f"), "utf8"), "theirs");
 });
 
 test("a tree with unlisted files in the under store is removed only unchecked", async () => {

@@ -13,7 +13,7 @@ import {
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
-import { COMPLETE, list, root, writeAsync } from "../ufs_fixture.ts";
+import { COMPLETE, list, movesAside, root, writeAsync } from "../ufs_fixture.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -171,8 +171,8 @@ test("a file is not persisted as an object of others that has its bytes", async 
   for (const key of ["f", tempUfsPath.replace("s3://bucket/", "")]) s3.put(key, "same");
   s3.etag = "same";
   const report = { lengthBytes: 4, ufsFingerprint: "same", tempUfsPath };
-  await assert.rejects(master.persistQueue.persisted(fileId, report), { status: "ALREADY_EXISTS" });
-  const { persistence } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
+  const aside = await movesAside(master, "/f", () => master.persistQueue.persisted(fileId, report));
+  const { persistence } = await master.fileSystem.getStatus(root, aside, STATUS);
   assert.equal(persistence, "TO_BE_PERSISTED");
 });
 

@@ -43,7 +43,7 @@ import type {
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
-import { type DedupeRow, isStored } from "../../model/inode.ts";
+import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
 import { REWRITTEN } from "../../model/new_headers.ts";
@@ -269,11 +269,14 @@ export class FileWrites {
     if (published === null) return undefined;
     locateLastBlock(options, published);
     await this.#parts.markers.after(call, options.place?.path ?? path, published);
-    await this.#storeRest(call, published, options);
-    const { view } = this.#parts.state;
-    const id = view.inode(published)?.id ?? view.currentId(published);
-    const now = view.pathOf(id);
-    this.#parts.barrier.writes.noteWork(call, id);
+    const { state, barrier } = this.#parts;
+    const { view } = state;
+    let { id, now } = placeOf(view, published);
+    if (now !== null && this.#awaitsQueue(call, view.existing(id), now, options)) {
+      await barrier.afterChange(call, id);
+      ({ id, now } = placeOf(view, published));
+    }
+    barrier.writes.noteWork(call, id);
     // A writer that goes by id learns here that others have renamed its file.
     const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
     if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;
@@ -302,20 +305,15 @@ export class FileWrites {
   }
 
   /**
-   * Waits for what the publication has left to the queue: an amended file, one that has left a
-   * staging directory while it was open, and the other names of a hard link.
+   * Whether a completion waits for what its publication has left to the queue: an amended file,
+   * one that has left a staging directory while it was open, and the other names of a hard link.
    */
-  async #storeRest(call: Call, fileId: InodeId, options: CompleteFileOptions): Promise<void> {
-    const { state, barrier } = this.#parts;
-    const { view } = state;
-    const file = view.inode(fileId) ?? view.inode(view.currentId(fileId));
-    if (file === null) return;
+  #awaitsQueue(call: Call, file: Inode, path: Path, options: CompleteFileOptions): boolean {
+    if (options.ufsLengthBytes !== null) return isHardLinked(file);
     const isStoredWhole = file.persistence === "PERSISTED" && !isHardLinked(file);
     // After a retry, it may be stored under a conflict name.
-    const path = isStoredWhole && !conflictNameOf(view, file) ? null : view.pathOf(file.id);
-    if (path === null) return;
-    const isThrough = options.ufsLengthBytes !== null && isHardLinked(file);
-    if (isThrough || this.#mustStore(call, path, options)) await barrier.afterChange(call, file.id);
+    if (isStoredWhole && !conflictNameOf(this.#parts.state.view, file)) return false;
+    return this.#mustStore(call, path, options);
   }
 
   async leasedFile(id: InodeId): Promise<LeasedFile | null> {
@@ -561,6 +559,12 @@ function overwrittenBlocks(
   for (const waits of waitPages(view.rows))
     if (waits.some(({ fileId }) => view.currentId(fileId) === old.id)) return []; // only delayed
   return blockIdsOf(old);
+}
+
+/** The present id and path of a published file. */
+function placeOf(view: NamespaceView, fileId: InodeId): { id: InodeId; now: Path | null } {
+  const id = view.inode(fileId)?.id ?? view.currentId(fileId);
+  return { id, now: view.pathOf(id) };
 }
 
 /** Whether staged bytes were lost before the store had them. */

@@ -7,6 +7,7 @@ import { at, createMasterFixture, FakeWorld, until } from "../../namespace/maste
 import {
   createMaster,
   list,
+  movesAside,
   persistNext,
   REMOVE,
   rejects,
@@ -69,14 +70,15 @@ test("a file of others that kept ours from being persisted is not moved when our
     if (!call.startsWith(`rename ${tempUfsPath}`)) return;
     ufs.before = () => {};
     put("a", "theirs");
-    moving = fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
+    const move = fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
+    moving = rejects(move, "NOT_FOUND");
   };
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
-  await rejects(persistQueue.persisted(fileId, report), "ALREADY_EXISTS");
+  const aside = await movesAside(fixture, "/a", () => persistQueue.persisted(fileId, report));
   await moving;
   assert.equal(readFileSync(join(path, "a"), "utf8"), "theirs");
   await persistNext({ root: path, put, ufs, persistQueue }, "1".repeat(10));
-  assert.equal(readFileSync(join(path, "b"), "utf8"), "1".repeat(10));
+  assert.equal(readFileSync(join(path, aside), "utf8"), "1".repeat(10));
 });
 
 test("a removal spares the file of others that kept the removed one from being persisted", async () => {
@@ -121,7 +123,7 @@ test("a rename spares the file of others that kept the replaced one from being p
     moving = rejects(move, "ALREADY_EXISTS", /exists in the under store/);
   };
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
-  await rejects(persistQueue.persisted(fileId, report), "ALREADY_EXISTS");
+  await movesAside(fixture, "/b", () => persistQueue.persisted(fileId, report));
   await moving;
   assert.equal(readFileSync(join(path, "b"), "utf8"), "theirs");
   assert.equal(readFileSync(join(path, "a"), "utf8"), "source");
