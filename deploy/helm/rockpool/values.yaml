@@ -113,8 +113,8 @@ workers:
   # Size of a new volume on disk instead, such as 100Gi: lets cacheGiB grow later. Set it where the
   # chart is rendered without access to the cluster, as by Argo CD.
   storage: null
-  # disk: a volume that survives the pod. memory: RAM of the node; files that are not persisted yet
-  # are lost if the pod crashes. A memory request that does not cover the cache is raised by its size.
+  # disk: a volume that survives the pod. memory: RAM of the node; with write-back, files that are not
+  # persisted yet are lost if the pod crashes. A memory request that does not cover the cache is raised by its size.
   medium: disk
   # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
   terminationGracePeriodSeconds: 75
