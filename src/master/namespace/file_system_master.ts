@@ -221,6 +221,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       ...leader,
       lazy,
       noteNewest: (blockId) => forgotten.note(blockId),
+      uploadedLength: (blockId) => uploads.lastBlockLength(blockId),
       mayBeOpen: (blockId) => sessions.mayBeOpen(blockId),
     }),
     async cachedPartOf(path) {

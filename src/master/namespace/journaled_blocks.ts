@@ -17,6 +17,8 @@ export type JournaledBlocksParts = LeaderParts & {
   readonly lazy: Pick<LazyLeases, "get">;
   readonly noteNewest: (blockId: BlockId) => void;
   readonly mayBeOpen: (blockId: BlockId) => boolean;
+  /** The last block of a file is uploaded before it is committed, perhaps by another worker. */
+  readonly uploadedLength: (blockId: BlockId) => number | null;
 };
 
 export class JournaledBlocks implements BlockNamespace {
@@ -62,8 +64,9 @@ export class JournaledBlocks implements BlockNamespace {
 
   blockLength(blockId: BlockId): number | null {
     const file = this.#fileOf(blockId);
-    if (file === null) return null;
-    return heldBlock(file, blockId)?.lengthBytes ?? this.#parts.state.view.blockRow(blockId);
+    const { state, uploadedLength } = this.#parts;
+    const known = file && (heldBlock(file, blockId)?.lengthBytes ?? state.view.blockRow(blockId));
+    return known ?? uploadedLength(blockId);
   }
 
   currentId(blockId: BlockId): BlockId {

@@ -12,7 +12,13 @@
 
 import { backoffMs } from "../../../base/common/backoff.ts";
 import { ignoring, isRockpoolError, messageOf } from "../../../base/common/errors.ts";
-import { blockIdOf, containerIdOf, fileIdOfBlock, type InodeId } from "../../../base/common/ids.ts";
+import {
+  type BlockId,
+  blockIdOf,
+  containerIdOf,
+  fileIdOfBlock,
+  type InodeId,
+} from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Path } from "../../../base/common/path.ts";
 import { mustResend, type Staged, type StagedUpload } from "../../../base/common/staging.ts";
@@ -101,6 +107,12 @@ export class BlockUploads {
   objectOf(fileId: InodeId): Publishable | null {
     const staged = this.#entries.get(fileId)?.upload.result?.staged;
     return staged === undefined || staged.kind === "upload" ? null : staged;
+  }
+
+  /** Null unless the block ends an upload. */
+  lastBlockLength(blockId: BlockId): number | null {
+    const last = this.#entries.get(fileIdOfBlock(blockId))?.upload.blocks.at(-1);
+    return last?.blockId === blockId ? last.lengthBytes : null;
   }
 
   /**
