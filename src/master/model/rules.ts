@@ -22,7 +22,7 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 
 /** The newest rules that this build knows. */
-export const RULES = 16;
+export const RULES = 17;
 
 /**
  * The level of the oldest build that may run beside this one. A leader adopts it before it serves,
@@ -78,6 +78,9 @@ export const SINCE = {
 
   /** New content keeps other metadata, and an encoding that its bytes show. */
   keptMetadata: 16,
+
+  /** An open file may be amended under a write-through lease, which default writes have. */
+  amendedDefaultWrites: 17,
 } as const;
 
 /** Whether commands are applied only after their under store has changed. */

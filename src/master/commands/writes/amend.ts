@@ -13,6 +13,7 @@ import { asLastPatch, atLayout, withEdits } from "../../model/edits/revisions.ts
 import type { FileInode } from "../../model/inode.ts";
 import { leaseOf } from "../../model/lease.ts";
 import { checkTraversal } from "../../model/permissions.ts";
+import { SINCE } from "../../model/rules.ts";
 import { type ChangeContext, type CheckContext, invalid, type Outcome } from "../context.ts";
 import { completionOf } from "../create.ts";
 import { type EditPlan, needsNewId } from "../edit.ts";
@@ -20,6 +21,13 @@ import { putRevised } from "../revisions.ts";
 import { checkLease } from "./open.ts";
 
 type Amend = CommandOf<"amendFile">;
+
+function notAmendable({ name }: FileInode, why: string): RockpoolError {
+  const message = `Cannot amend ${name}: ${why}`;
+  return new RockpoolError("FAILED_PRECONDITION", message, "Patch it afterwards", {
+    reason: "NOT_EDITABLE",
+  });
+}
 
 /** An open file with the length and blocks that it would be published with. */
 export function writtenSoFar(context: CheckContext, { fileId }: Amend): FileInode {
@@ -29,8 +37,8 @@ export function writtenSoFar(context: CheckContext, { fileId }: Amend): FileInod
   if (opened === undefined)
     checkTraversal(principal, view.walk(view.pathOf(view.currentId(fileId)) ?? ROOT_PATH));
   const { lease, file, path } = checkLease(context, { fileId, path: opened ?? ROOT_PATH });
-  if (lease.writeType === "through")
-    throw invalid(`${path} is written through`, "Patch it afterwards");
+  if (lease.writeType === "through" && view.rules() < SINCE.amendedDefaultWrites)
+    throw notAmendable(file, "some masters are not upgraded yet");
   const { completion } = completionOf(context, file, { path, ufsLengthBytes: null }, null);
   return { ...file, ...completion };
 }
@@ -42,13 +50,7 @@ export function checkAmendFile(context: CheckContext, command: Amend): EditPlan 
   // Quotas count the written bytes.
   if (pending.layout.lengthBytes > file.lengthBytes)
     throw invalid(`An amendment cannot extend ${file.name}`, "Write those bytes first");
-  if (needsNewId(context.view, file, shape))
-    throw new RockpoolError(
-      "FAILED_PRECONDITION",
-      `Cannot amend ${file.name}: it needs new block ids`,
-      "Patch it afterwards",
-      { reason: "NOT_EDITABLE" },
-    );
+  if (needsNewId(context.view, file, shape)) throw notAmendable(file, "it needs new block ids");
   return { file, pending };
 }
 
