@@ -9,7 +9,6 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const NODE_MIN = "20.15";
 
 /** Runs a command. Ends this process if it fails. */
 function run(what, command, args) {
@@ -22,8 +21,10 @@ function run(what, command, args) {
 const modifiedMs = (path) => (existsSync(path) ? statSync(path).mtimeMs : 0);
 
 export function checkNode() {
-  if (process.versions.node.localeCompare(NODE_MIN, "en", { numeric: true }) >= 0) return;
-  console.error(`Node ${NODE_MIN} or newer is needed; this is ${process.versions.node}.`);
+  const isFrom = (version) =>
+    process.versions.node.localeCompare(version, "en", { numeric: true }) >= 0;
+  if (isFrom("22.2") || (isFrom("20.15") && !isFrom("21"))) return;
+  console.error(`Node 20.15, or 22.2 or newer, is needed; this is ${process.versions.node}.`);
   process.exit(1);
 }
 

@@ -30,7 +30,7 @@ const DEPTH_MAX = 16;
 
 /** XML 1.0 forbids references to control characters, but S3 and its clients write them in keys. */
 const CONTROL_REFERENCES: Record<string, string> = {};
-for (let code = 1; code < 0x20; code++)
+for (const code of [...Array(0x20).keys(), 0xfffe, 0xffff].slice(1))
   for (const width of [1, 2, 3, 4])
     for (const number of [
       `x${code.toString(16).padStart(width, "0")}`,

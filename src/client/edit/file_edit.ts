@@ -11,7 +11,7 @@ import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../base
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { orNull } from "../../base/common/or_null.ts";
 import { EDIT_LEASE_MS } from "../../base/common/revisions.ts";
-import { sleep } from "../../base/world/waiting.ts";
+import { retryPrepared, sleep } from "../../base/world/waiting.ts";
 import { type BeginEditResponse, FileEdits } from "../../network/proto/gen/edits.ts";
 import type { Defaults } from "../built_in.ts";
 import { type ClientContext, signalOf } from "../context.ts";
@@ -204,24 +204,28 @@ export async function amend(edit: Derivation, written: WrittenBlocks): Promise<n
   const { context, file, change, signal } = edit;
   const request = { ...change, fileId: file.id, ranges: rangesOf(change, file.blockSizeBytes) };
   let failingSinceMs: number | undefined;
-  for (let attempt = 1; ; attempt++) {
-    const grant = await context.master.operation(Amend, request, signal).catch((error: unknown) => {
+  const retryIf = (error: unknown) => {
+    failingSinceMs ??= performance.now();
+    return isRockpoolError(error) && performance.now() - failingSinceMs < retryMsOf(context, error);
+  };
+  const delayMs = (attempt: number) => backoffMs(attempt, RETRY);
+  const begin = (attempt: number) =>
+    context.master.operation(Amend, request, signal).catch((error: unknown) => {
       if (!hasReason(error, "NOT_EDITABLE") || attempt > 1) throw error;
+      return null;
     });
-    if (grant === undefined) return 0;
-    try {
+  return retryPrepared(
+    { attemptsMax: Infinity, retryIf, delayMs, signal },
+    begin,
+    async (grant) => {
+      if (grant === null) return 0;
       const holders = new Map<bigint, WorkerNetAddress>();
       for (const block of grant.blocks) holders.set(block.id, await deriveBlock(edit, block));
       written.remove(new Set(grant.blocks.flatMap(({ base }) => base?.blockId ?? [])));
       for (const [id, holder] of holders) written.add(id, holder);
       return grant.revision;
-    } catch (error) {
-      failingSinceMs ??= performance.now();
-      const retryMs = isRockpoolError(error) ? retryMsOf(context, error) : 0;
-      if (performance.now() - failingSinceMs >= retryMs) throw error;
-      await sleep(backoffMs(attempt, RETRY), { signal });
-    }
-  }
+    },
+  );
 }
 
 /** Other writers may be creating the file, or replace it before the commit. */

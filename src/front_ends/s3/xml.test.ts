@@ -64,3 +64,8 @@ test("parseRequestXml() takes a byte-order mark, any name, and each spelling of 
   );
   assert.equal(textOf(root, "__proto__"), "\u0001\u0001\u001f\u0002\r\n");
 });
+
+test("parseRequestXml() reads references to the characters that keys may have, but XML may not", () => {
+  const root = parseXmlAs("Object", "<Object><Key>&#x1;&#xFFFE;&#65535;</Key></Object>");
+  assert.equal(textOf(root, "Key"), "\u0001\ufffe\uffff");
+});

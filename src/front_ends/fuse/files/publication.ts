@@ -19,7 +19,7 @@ export type DraftFacts = {
   readonly isStreamed: boolean;
   /** It is small, and has grown little during the timer's interval. */
   readonly isSlow: boolean;
-  /** A part of it would replace old bytes, and the mount does not follow rewrites. */
+  /** A part of it would replace old bytes. */
   readonly hidesOldBytes: boolean;
 };
 

@@ -28,6 +28,7 @@ import {
   notTheWrittenFile,
   removedOnceCreated,
 } from "../../../base/common/written_file_error.ts";
+import { retry } from "../../../base/world/waiting.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { conflictNameOf } from "../../commands/store_ops/conflicts.ts";
 import { storedParents } from "../../commands/writes/open.ts";
@@ -418,18 +419,18 @@ export class FileWrites {
       if (lease.writeType === "async" || command.persistWaitMs >= 0)
         await loader.syncReplaced(place.path);
     };
-    for (let attempt = 1; ; attempt++)
-      try {
-        if (lazy.get(lease.fileId) !== null)
-          return await this.#openAndPublish(call, lease, command, prepare);
-        return await change(call, this.#withAttributes(call, command, attributes), prepare);
-      } catch (error) {
-        const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
-        if (!isStale || place?.isOverwrite !== true || isVoid(error)) throw error;
-        // The store has a file that must be loaded first, which other writers' reservations delay.
-        await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
-        await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
-      }
+    const retryIf = async (error: unknown) => {
+      if (!hasReason(error, "STALE_VERSION") || !place?.isOverwrite || isVoid(error)) return false;
+      // The store has a file that must be loaded first, which other writers' reservations delay.
+      await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
+      await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
+      return true;
+    };
+    return retry({ attemptsMax: STALE_ATTEMPTS_MAX, retryIf }, () =>
+      lazy.get(lease.fileId) === null
+        ? change(call, this.#withAttributes(call, command, attributes), prepare)
+        : this.#openAndPublish(call, lease, command, prepare),
+    );
   }
 
   /** Journals a lazy lease and its publication in one group commit, or else one after the other. */
