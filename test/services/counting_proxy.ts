@@ -14,11 +14,16 @@ import { HttpProxy } from "../fakes/proxy.ts";
 const QUIET_MS = 120;
 const UNMET = "<Error><Code>PreconditionFailed</Code></Error>";
 
+const keyOf = ({ url = "" }: IncomingMessage) =>
+  decodeURIComponent(url.replace(/^\/[^/]*\/|\?.*/g, ""));
+
 export class CountingProxy extends HttpProxy {
   requests: string[] = [];
   sentBytes = 0;
   /** While this is a number, answers are held back, and released in rounds that it counts. */
   rounds: number | null = null;
+  /** The bucket, reached directly, if PUTs are to ignore If-None-Match, as some stores do. */
+  overwritten: S3Bucket | null = null;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #target: string;
   readonly #enforced: S3Bucket | null;
@@ -63,6 +68,7 @@ export class CountingProxy extends HttpProxy {
     const sent = await buffer(asked);
     this.sentBytes += sent.length;
     if (await this.#isUnmet(asked)) return { status: 412, headers: {}, body: UNMET };
+    if (method === "PUT" && headers["if-none-match"]) await this.overwritten?.remove(keyOf(asked));
     const passed = request(this.#target, { method, path, headers, agent: this.#agent }).end(sent);
     const [response] = (await once(passed, "response")) as [IncomingMessage];
     return {
@@ -72,13 +78,12 @@ export class CountingProxy extends HttpProxy {
     };
   }
 
-  async #isUnmet({ method, url = "", headers }: IncomingMessage): Promise<boolean> {
+  async #isUnmet(asked: IncomingMessage): Promise<boolean> {
+    const { method, headers } = asked;
     const { "if-match": wanted, "if-none-match": none, "x-amz-copy-source": source } = headers;
     if (this.#enforced === null || !(wanted || none) || !(source || method === "DELETE"))
       return false;
-    const there = await this.#enforced.head(
-      decodeURIComponent(url.replace(/^\/[^/]*\/|\?.*/g, "")),
-    );
+    const there = await this.#enforced.head(keyOf(asked));
     return there !== null && wanted !== `"${there.etag}"`;
   }
 }

@@ -27,9 +27,9 @@ const run = promisify(execFile);
 type Limit = readonly [requests: number, roundTrips?: number];
 /** "negative" caches absence. "plain" is MinIO as it is, whose copies and deletes need checks. */
 const LIMITS = {
-  default: { create: [3, 1], through: [3, 2], rename: [4, 3], tar: [1000], rm: [360] },
-  negative: { create: [1, 0], through: [1, 1], rename: [2, 2], tar: [350], rm: [330] },
-  plain: { create: [3, 1], through: [3, 2], rename: [7, 5] },
+  default: { back: [3, 1], through: [3, 2], rename: [4, 3], tar: [1000], rm: [360] },
+  negative: { back: [1, 0], through: [1, 1], rename: [2, 2], tar: [350], rm: [330] },
+  plain: { back: [3, 1], through: [3, 2], rename: [7, 5] },
 } as const;
 
 describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, () => {
@@ -108,13 +108,16 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
         assert.ok(isWithin, `${requests.length} (${rounds}):\n${requests.slice(0, 40).join("\n")}`);
       }
 
-      test("a new small file", (t) => {
+      test("a new small file", (t) =>
+        assertCost(t, limits.through, () => mounted.files.writeFile(`${at}/small`, SMALL)));
+
+      test("a new small file with write-back", (t) => {
         const { files, cluster } = mounted;
-        const isPersisted = async () => (await files.getStatus(`${at}/small`)).isPersisted;
+        const isPersisted = async () => (await files.getStatus(`${at}/back`)).isPersisted;
         return assertCost(
           t,
-          limits.create,
-          () => files.writeFile(`${at}/small`, SMALL),
+          limits.back,
+          () => files.writeFile(`${at}/back`, SMALL, { writeType: "ASYNC_THROUGH" }),
           () => cluster.until("it is persisted", isPersisted),
         );
       });
