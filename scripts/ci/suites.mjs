@@ -59,7 +59,8 @@ export const CORE = [
     files: below("test/process", "mount_upgrade released rolling_upgrade"),
   },
   { name: "java-client", seconds: 340, files: ["test/interop/"] },
-  { name: "write-counts", seconds: 80, files: ["test/services/write_counts"] },
+  { name: "write-counts", seconds: 110, files: ["test/services/write_counts"] },
+  { name: "durable-writes", seconds: 120, files: ["test/services/durable_writes"] },
   // These depend most on the internals of Node.
   ...[22, 24, 26].map((node) => ({
     name: `bytes-on-node-${node}`,

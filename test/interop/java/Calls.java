@@ -4,6 +4,7 @@ import alluxio.client.file.FileOutStream;
 import alluxio.client.file.FileSystem;
 import alluxio.exception.status.AbortedException;
 import alluxio.grpc.CreateFilePOptions;
+import alluxio.grpc.SetAttributePOptions;
 import alluxio.grpc.WritePType;
 import java.io.BufferedReader;
 import java.io.PrintStream;
@@ -46,6 +47,14 @@ final class Calls {
         }
       case "write":
         write(path, fields);
+        break;
+      case "writeByDefault":
+        try (FileOutStream stream = fileSystem.createFile(path)) {
+          stream.write(Base64.getDecoder().decode(fields[2]));
+        }
+        break;
+      case "setPersisted":
+        fileSystem.setAttribute(path, SetAttributePOptions.newBuilder().setPersisted(true).build());
         break;
       case "rename":
         fileSystem.rename(path, new AlluxioURI(fields[2]));
