@@ -70,13 +70,15 @@ export async function deriveBlock(
 
 /** Responsive workers first, and among them those that have the base. */
 async function candidatesFor(
-  { context, replicaCount, signal }: Derivation,
+  { context, replicaCount, mayOverflow, signal }: Derivation,
   { base, lengthBytes }: PlannedBlock,
 ): Promise<WorkerNetAddress[]> {
   const { workers, here, random, liveness } = context;
   workers.expect(replicaCount);
   const all = await workers.list(signal);
-  const need = { blockSizeBytes: lengthBytes, failed: new Set<string>(), random };
+  const isTooLarge = all.every(({ capacityBytes }) => capacityBytes < lengthBytes);
+  const blockSizeBytes = isTooLarge && mayOverflow === true ? 0 : lengthBytes;
+  const need = { blockSizeBytes, failed: new Set<string>(), random };
   const ordered: WorkerNetAddress[] = [];
   for (let next = workerForWrite(all, here, need); next; next = workerForWrite(all, here, need)) {
     need.failed.add(addressKey(next.address));

@@ -199,6 +199,20 @@ test("a delete goes on waiting for the worker of a file that its own client has 
   await fileSystem.remove(writer, OLD, REMOVE);
 });
 
+test("with write-back, the waits of a file's writer end when its worker stays silent", async () => {
+  const { write, sync, fileSystem, worker, world, barrier, isStored } = setUp();
+  const writer = { ...root, client: { leftMs: null } };
+  await write(NEW);
+  barrier.writes.add(writer, (await fileSystem.getStatus(root, NEW, STATUS)).id);
+  worker.hasBlocks = false;
+  const waits = [() => fileSystem.remove(writer, OLD, REMOVE), () => sync(NEW)];
+  world.pass(44_000);
+  for (const wait of waits) await rejects(wait(), "UNAVAILABLE");
+  world.pass(1000);
+  for (const wait of waits) await rejects(wait(), "FAILED_PRECONDITION", /new.*is silent/);
+  assert.ok(isStored(OLD));
+});
+
 test("the old data stays when the successor's worker or the leader is lost", async () => {
   const { write, remove, worker, scheduler, isStored } = setUp();
   await write(NEW);
