@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, test } from "node:test";
 import { ListObjectsV2Command, PutObjectCommand } from "@aws-sdk/client-s3";
@@ -50,9 +50,8 @@ test("a cache that holds one version takes an overwrite in place", async () => {
 test("a file that cannot be persisted fails no delete in a neighbouring directory", async () => {
   for (const name of ["one", "two"])
     await files.writeFile(`/home/bob/${name}`, "old", { writeType: "THROUGH" });
-  const out = await files.createFile("/home/ann/new");
-  mkdirSync(join(out.status.ufsPath, ".."));
-  writeFileSync(out.status.ufsPath, "external");
+  const out = await files.createFile("/home/ann/new", { writeType: "ASYNC_THROUGH" });
+  writeFileSync(dirname(out.status.ufsPath), "an external file in the place of its directory");
   await finished(out.end("stuck"));
   await fs("rm", "/home/bob/one");
   await files.delete("/home/bob/two");

@@ -11,6 +11,7 @@ import { LocalCluster } from "./local_cluster.ts";
 
 /** Only a drain persists such a file during a test. */
 const DELAYED = { persistWaitMs: 3_600_000 };
+const WRITE_BACK = { writeType: "ASYNC_THROUGH" } as const;
 let cluster: LocalCluster;
 let files: FileSystem;
 let store: string;
@@ -34,17 +35,17 @@ const textAt = async (path: string, client = files) =>
 
 test("fsadmin drain stores what waits, or fails and names it", async () => {
   await files.writeFile("/m/d/log", "a", { writeType: "CACHE_THROUGH" });
-  await files.appendFile("/m/d/log", "b");
+  await files.appendFile("/m/d/log", "b", WRITE_BACK);
   await files.writeFile("/m/d/_temporary/staged", "c");
-  await files.posix.symlink("nowhere", "/m/d/link");
-  await files.posix.mknod("/m/d/fifo", { type: "fifo" });
+  await files.posix.symlink("nowhere", "/m/d/link", WRITE_BACK);
+  await files.posix.mknod("/m/d/fifo", { type: "fifo", ...WRITE_BACK });
   await files.writeFile("/m/d/scratch", "-", { writeType: "MUST_CACHE" });
-  for (const name of ["delayed", "blocked"]) await files.writeFile(`/m/d/${name}`, "d", DELAYED);
-  writeFileSync(join(store, "d/blocked"), "external");
+  for (const name of ["delayed", "blocked/f"]) await files.writeFile(`/m/d/${name}`, "d", DELAYED);
+  writeFileSync(join(store, "d/blocked"), "an external file in the place of a directory");
   const { exit, stderr } = await cluster.cli("fsadmin", "drain");
   assert.notEqual(exit, 0);
-  assert.match(stderr, /\/m\/d\/blocked: /);
-  await files.rename("/m/d/blocked", "/m/d/moved");
+  assert.match(stderr, /\/m\/d\/blocked\/f: /);
+  await files.rename("/m/d/blocked/f", "/m/d/moved");
   assert.equal((await cluster.cli("fsadmin", "drain")).exit, 0);
   const names = ["log", "_temporary/staged", "delayed", "moved"];
   assert.equal(names.map((name) => readFileSync(join(store, "d", name))).join(), "ab,c,d,d");
@@ -73,10 +74,10 @@ test("files that are closed before and during SIGTERM do not need that worker", 
 
 test("rejected and cache-only files are named, and their readers wait for the restart", async (t) => {
   await onFirst().writeFile("/m/cached", "cached", { writeType: "MUST_CACHE" });
-  await onFirst().writeFile("/m/taken", "ours", DELAYED);
+  await onFirst().writeFile("/m/taken/f", "ours", DELAYED);
   writeFileSync(join(store, "taken"), "external");
   const { stderr } = await stop("worker", "1");
-  assert.match(stderr, /not yet persisted \(\/m\/taken\); .* cache \(\/m\/cached\).*fs persist/);
+  assert.match(stderr, /not yet persisted \(\/m\/taken\/f\); .* cache \(\/m\/cached\).*fs persist/);
   let retryCount = 0;
   const reader = await FileSystem.connect({
     masters: cluster.masters,

@@ -11,6 +11,7 @@ import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const NAMES = Array.from({ length: 10 }, (_, at) => `part-${at}`);
+const WRITE_BACK = { writeType: "ASYNC_THROUGH" } as const;
 let cluster: LocalCluster;
 let files: FileSystem;
 
@@ -63,7 +64,7 @@ test("a small file takes one journal entry, and a write-through one more for its
 test("a job stays out of the store until its commit, beside another that goes on", async () => {
   const task = await stage("/plain");
   await files.writeFile("/plain/.hive-staging_1/other", "other");
-  await files.writeFile("/later", "later");
+  await files.writeFile("/later", "later", WRITE_BACK);
   await cluster.until("the queue has passed the job", () => existsSync(inStore("/later")));
   assert.equal(existsSync(inStore("/plain")), false);
   await files.rename(task, "/plain/k=1");
@@ -76,14 +77,11 @@ test("a file that the store rejects fails the job, and leaves no marker", async 
   await files.writeFile("/rejected/part", "ours", { persistWaitMs: 3_600_000 });
   mkdirSync(inStore("/rejected"));
   writeFileSync(inStore("/rejected/part"), "external");
-  await assert.rejects(
-    files.writeFile("/rejected/_SUCCESS", ""),
-    /before \/rejected\/part is persisted/,
-  );
+  await assert.rejects(files.writeFile("/rejected/_SUCCESS", ""), /\.part\.conflict-\d+/);
   assert.equal(await files.exists("/rejected/_SUCCESS"), false);
   await files.writeFile("/rejected/cached", "", { writeType: "MUST_CACHE" });
   await files.rename("/rejected/cached", "/rejected/_SUCCESS"); // a cache-only marker promises nothing
-  await files.delete("/rejected/part");
+  assert.equal(readFileSync(inStore("/rejected/part"), "utf8"), "external");
 });
 
 test("a marker that is renamed into place is stored when the rename returns", async () => {
@@ -93,14 +91,16 @@ test("a marker that is renamed into place is stored when the rename returns", as
 });
 
 test("a job succeeds although the store rejects the marker itself", async () => {
-  const out = await files.createFile("/taken/_SUCCESS");
+  const out = await files.createFile("/taken/_SUCCESS", WRITE_BACK);
   mkdirSync(inStore("/taken"));
   writeFileSync(inStore("/taken/_SUCCESS"), "external");
   await finished(out.end("ours"));
-  await files.delete("/taken/_SUCCESS");
+  assert.equal(readFileSync(inStore("/taken/_SUCCESS"), "utf8"), "external");
 });
 
-test("a job is durable although the worker and the leader are killed during its commit", async () => {
+test("a job with write-back is durable although the worker and the leader are killed during its commit", async () => {
+  const writeBack = new Map([["alluxio.user.file.writetype.default", "ASYNC_THROUGH"]]);
+  await files.setPathDefaults("/killed", writeBack);
   const task = await stage("/killed");
   for (const name of NAMES) {
     if (name === "part-5") cluster.kill("worker", 1, "SIGKILL");
@@ -119,6 +119,17 @@ test("a job is durable although the worker and the leader are killed during its 
     cluster.startProcess("worker", 1),
     success.then(() => assertStored("/killed")),
   ]);
+});
+
+test("a rename out of a staging directory outlasts a restart of the worker", async () => {
+  const task = await stage("/restarted");
+  cluster.kill("worker", 1, "SIGKILL");
+  const leader = await cluster.leader();
+  const logged = cluster.log("master", leader).length;
+  const renamed = files.rename(task, "/restarted/k=1").then(() => assertStored("/restarted/k=1"));
+  const isWaiting = () => cluster.log("master", leader).includes("jobCommitDelayed", logged);
+  await Promise.race([renamed, cluster.until("the rename waits", isWaiting)]);
+  await Promise.all([cluster.startProcess("worker", 1), renamed]);
 });
 
 test("a worker that stops persists staged files", async () => {

@@ -1,17 +1,17 @@
 /**
- * With the default write type, the under store has a file when `fsync` returns, and has new files
- * before a delete takes older ones.
+ * With write-back, the under store has a file when `fsync` returns, and has new files before a
+ * delete takes older ones.
  * @module
  */
 import assert from "node:assert/strict";
-import { mkdir, readdir, readFile, rm, unlink, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-describe("durability on a mount", { skip: reasonNotToMount() }, () => {
-  const mounted = useMount();
+describe("write-back on a mount", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-Dalluxio.user.file.writetype.default=ASYNC_THROUGH"]);
   const { at, open } = mounted;
   const inStore = async (path: string) => join((await mounted.files.getStatus("/")).ufsPath, path);
   const stored = async (path: string) => readFile(await inStore(path), "utf8");
@@ -31,15 +31,17 @@ describe("durability on a mount", { skip: reasonNotToMount() }, () => {
     assert.equal(await stored("/closed"), "bytes");
   });
 
-  test("fsync fails as long as the store rejects the file", async () => {
+  test("fsync fails as long as the file is in a name conflict", async () => {
     const file = await open(at("/taken"), "w");
     await file.write("ours");
     await writeFile(await inStore("/taken"), "of an external writer");
     await assert.rejects(file.sync(), { code: "EIO" });
     await assert.rejects(file.sync(), { code: "EIO" });
-    await rm(await inStore("/taken"));
+    assert.equal(await stored("/taken"), "of an external writer");
+    const aside = (await readdir(await inStore("/"))).find((name) => name.startsWith(".taken."));
+    await mounted.files.rename(`/${aside}`, "/resolved");
     await file.sync();
-    assert.equal(await stored("/taken"), "ours");
+    assert.equal(await stored("/resolved"), "ours");
   });
 
   test("a compaction never leaves the store without data", async () => {
