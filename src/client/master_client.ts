@@ -409,6 +409,7 @@ export class MasterClient {
             writtenFileId,
             ...this.#commonOptions(undefined, undefined, publication.isWriteBack),
             ...operationOf(operationId),
+            waitsForStore: publication.waitsForStore,
             ...(guard && { guard }),
           },
         },

@@ -55,7 +55,7 @@ export type CreatedFile = {
 export type WrittenBlock = { readonly id: bigint; readonly lengthBytes: number };
 
 /** How a written file gets its name. */
-export type Publication = {
+export type Publication = WaitsForStore & {
   /** Conditions of the publication alone, in place of those of the client. */
   readonly guard?: Guard;
   /** Another target in the same mount, whose directory must exist. */

@@ -316,7 +316,10 @@ export class FileWriter {
    * @param isAlong the completion will tell the masters of the block that the store's worker has
    */
   async #seal(isAlong = this.#isAlong): Promise<void> {
-    await Promise.all([this.#ufs?.close(isAlong), this.#cache(() => this.#finishBlocks())]);
+    await Promise.all([
+      this.#ufs?.close(isAlong).catch(notUploaded),
+      this.#cache(() => this.#finishBlocks()),
+    ]);
     requireEncryption(this.#file, this.#encryption, this.#ufs?.encryption ?? null);
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
@@ -412,14 +415,13 @@ export class FileWriter {
       mark("write.streamedInstead");
       this.#lastBlockWorkerId = null;
       this.#ufs = this.#newStream();
-      await this.#ufs.write(new Chunk(this.#onlyChunk));
-      return this.#ufs.close();
+      await this.#ufs.write(new Chunk(this.#onlyChunk)).catch(notUploaded);
+      return this.#ufs.close().catch(notUploaded);
     }
     await this.#requireBlocks();
     const leftMs = sinceMs + this.#context.timeouts.writeRetryMs - performance.now();
     if (leftMs > 0) return this.#context.onRetry?.(cause, Date.now() + leftMs);
-    const remedy = "Check the under store, and write the file again";
-    throw new RockpoolError("UNAVAILABLE", messageOf(cause), remedy, { cause, reason: "RESEND" });
+    throw outage(cause);
   }
 
   #releaseOnlyChunk(): void {
@@ -551,4 +553,14 @@ export class FileWriter {
     this.#lastBlock = { id: this.#blockId, lengthBytes: block.lengthBytes };
     this.#lastBlockWorkerId = block.lastBlockWorkerId;
   }
+}
+
+/** The reason tells that nothing was published, so the bytes can be written again. */
+function outage(cause: unknown): RockpoolError {
+  const remedy = "Check the workers and the under store, and write the file again";
+  return new RockpoolError("UNAVAILABLE", messageOf(cause), remedy, { cause, reason: "RESEND" });
+}
+
+function notUploaded(error: unknown): never {
+  throw isRockpoolError(error, "UNAVAILABLE") && error.reason === null ? outage(error) : error;
 }

@@ -21,10 +21,11 @@ import type { MasterState } from "../commands/state_machine.ts";
 import { footprintOf, treesAt } from "../commands/store_ops/footprint.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
-import { type Command, encodeEntry } from "../model/command.ts";
+import { type Command, encodeEntry, innerOf } from "../model/command.ts";
 import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { steadyMsOf } from "../model/journal_time.ts";
+import { leaseOf } from "../model/lease.ts";
 import { EntryTimes } from "./entry_times.ts";
 import { failAsLeader } from "./leader_error.ts";
 import { QuotaChecks } from "./quotas/quota_checks.ts";
@@ -126,7 +127,13 @@ export class Proposer {
       await this.#journal.readBarrier();
       return first;
     }
-    this.requireRemembered(call);
+    // A lease that is still there proves that no earlier try has published its file.
+    const inner = innerOf(wanted);
+    const isOpen =
+      inner.kind === "publishFile" &&
+      call.ageMs !== undefined &&
+      leaseOf(this.#state.view, inner.fileId) !== null;
+    if (!isOpen) this.requireRemembered(call);
     const footprint = this.#queue.isIdle ? null : footprintOf(this.#state.view, wanted);
     // A command that is bound to fail must not hold up those behind it.
     if (footprint !== null && this.#queue.isBlocked(footprint) && this.isValid(principal, wanted))

@@ -159,10 +159,8 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
         : persistQueue.staged.get(action.tempUfsPath),
     onJournaled: () => reclaimer.wake(),
   });
-  const uploads: BlockUploads = new BlockUploads({
-    ...{ ...leader, intents, workers: given.workers },
-    onHidden: (fileId, staged) => leases.noteStaged(fileId, staged),
-  });
+  const { workers } = given;
+  const uploads: BlockUploads = new BlockUploads({ ...leader, intents, leases, lazy, workers });
 
   const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
   const loader = new UfsLoader({ ...stores, cachesAbsence: options.cachesAbsence });

@@ -35,9 +35,9 @@ import { readWholeBlock } from "./whole_block.ts";
 
 /**
  * Files of a mount persisted at a time. Each holds a buffer of up to 8 MiB. The master's scheduler
- * asks for eight, or for 32 small ones; files that are being closed for 24, and 64 small ones.
+ * asks for eight, or for 32 small ones; files that are being closed for 40, and 64 small ones.
  */
-const RUNNING_MAX = 160;
+const RUNNING_MAX = 192;
 const MODE_DEFAULT = 0o644;
 
 export type PersistDeps = WholeBlockDeps & {
@@ -134,9 +134,7 @@ export class Persister {
       ufsPath: tempUfsPath,
       lengthBytes: length,
     });
-    // The leader of a write lease aborts its uploads itself.
-    if (staged.kind === "upload" && !run.isLeased)
-      this.#uploads.set(request.object?.key ?? "", staged);
+    if (staged.kind === "upload") this.#uploads.set(request.object?.key ?? "", staged);
     return staged;
   }
 

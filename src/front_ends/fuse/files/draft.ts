@@ -355,10 +355,9 @@ export class Draft {
       if (upload.lengthBytes === 0) await upload.fill(bytes);
       return await versions.publish(upload, { replaced, isEarly, attributes: this.attributes });
     } catch (refusal) {
-      const isStreamed =
-        mayBeRefusal(refusal) && (upload?.isStreamed ?? (await versions.streamsToStore()));
       // NOT_FOUND means that others have replaced the file.
-      if (!isStreamed || isOvertaken(refusal)) throw refusal;
+      if (!mayBeRefusal(refusal) || isOvertaken(refusal) || upload?.isStreamed === false)
+        throw refusal;
       return { ...(await this.#queue(replaced).catch(() => Promise.reject(refusal))), refusal };
     }
   }

@@ -453,7 +453,7 @@ export class OpenFiles {
       if (handle.failure === null) await after?.();
     } finally {
       // Another thread may have written meanwhile.
-      if (handle.file.isSettled) this.#setChange(handle, "none");
+      if (handle.file.isSettled && !handle.file.awaitsStore) this.#setChange(handle, "none");
       reportFailure(handle);
     }
   }

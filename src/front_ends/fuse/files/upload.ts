@@ -164,7 +164,9 @@ export class Upload implements Bytes {
   /** May be called again after a rejection. */
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
     await this.#flush();
-    const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
+    // After a timeout the store may still get the file, or not, and nobody could keep its bytes.
+    const how = { returnsStatus: true, waitsForStore: true, guard, ...publication };
+    const published = await this.#out.publish(how);
     const { status, lengthBytes } = this;
     this.isReplaced = published === null;
     return published ?? { ...status, isCompleted: true, lengthBytes };

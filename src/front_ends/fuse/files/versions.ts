@@ -141,14 +141,6 @@ export class Versions {
     });
   }
 
-  /** Whether whole versions go to the store in a stream. */
-  async streamsToStore(): Promise<boolean> {
-    const path = this.#node.path;
-    return (
-      (await this.#view.cluster.as(this.author, (files) => files.writeTypeAt(path))) === "THROUGH"
-    );
-  }
-
   /** Appends or patches, once the file's creator has completed it. */
   async edit(target: FileStatus, changes: Extents, options: Editing): Promise<Committed> {
     if (target.isCompleted) return this.#edit(target, changes, options);

@@ -73,10 +73,10 @@ export class BlockUpload {
     return true;
   }
 
-  /** The blocks after the first ones, until the file has no more. Throws if it is ended before. */
-  async *blocksFrom(count: number): AsyncGenerator<Blocks> {
+  /** All blocks as they come, until the file has no more. Throws if it is ended before. */
+  async *laterBlocks(): AsyncGenerator<Blocks> {
     const { signal } = this.obsolete;
-    for (let sent = count; !this.#isWhole || sent < this.#blocks.length; ) {
+    for (let sent = 0; !this.#isWhole || sent < this.#blocks.length; ) {
       await this.#grown.until(() => signal.aborted || this.#isWhole || sent < this.#blocks.length);
       signal.throwIfAborted();
       const more = this.#blocks.slice(sent);

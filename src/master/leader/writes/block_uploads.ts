@@ -21,7 +21,7 @@ import {
 } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Path } from "../../../base/common/path.ts";
-import { mustResend, type Staged, type StagedUpload } from "../../../base/common/staging.ts";
+import { mustResend, type StagedUpload } from "../../../base/common/staging.ts";
 import { notTheWrittenFile } from "../../../base/common/written_file_error.ts";
 import type { Timer } from "../../../base/world/ports.ts";
 import { retry } from "../../../base/world/waiting.ts";
@@ -31,7 +31,7 @@ import type { CommandOf } from "../../model/command.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { Inode } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
-import { type OpenFile, openFileOf, stagingPathsOf } from "../../model/lease.ts";
+import { type Lease, type OpenFile, openFileOf, stagingPathsOf } from "../../model/lease.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
 import { mayBeAway, type PersistResult, type PersistTask } from "../durability/persist_task.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
@@ -40,6 +40,8 @@ import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import { type Blocks, BlockUpload } from "./block_upload.ts";
+import type { LazyLeases } from "./lazy_leases.ts";
+import type { LeaseKeeper } from "./lease_keeper.ts";
 import { isPassing, Uploaders, type Workers } from "./uploaders.ts";
 
 /** An early upload ends when its writer commits no block for so long. */
@@ -51,10 +53,12 @@ type Publish = CommandOf<"publishFile">;
 type Parts = LeaderParts & {
   readonly workers: Workers;
   readonly intents: Pick<UfsIntents, "publicationEnded">;
-  /** Called with a hidden file, which stays until it is published or its lease ends. */
-  readonly onHidden: (fileId: InodeId, staged: Staged) => void;
+  /** A hidden file stays until it is published, or its lease ends. */
+  readonly leases: Pick<LeaseKeeper, "noteStaged" | "discardStaged">;
+  readonly lazy: Pick<LazyLeases, "get">;
 };
 type Entry = {
+  readonly lease: Lease;
   readonly upload: BlockUpload;
   readonly staging: Promise<PersistResult>;
   idle: Timer | null;
@@ -78,7 +82,7 @@ export class BlockUploads {
     this.#uploaders = new Uploaders(parts);
     parts.journal.onLeadership(() => this.#forgetAll());
     parts.state.onChanges(({ inodes, applied }) => {
-      if (this.#expected.size === 0) return;
+      if (this.#expected.size === 0 && this.#entries.size === 0) return;
       for (const [id, inode] of inodes)
         if (inode?.kind !== "file" || inode.isCompleted) this.#closed(id);
       for (const command of applied) {
@@ -186,7 +190,8 @@ export class BlockUploads {
   #follow(fileId: InodeId): void {
     const { state, blocks, world } = this.#parts;
     const open = this.#expected.has(fileId) ? openFileOf(state.view, fileId) : null;
-    if (open === null) return;
+    // Its store may have been unmounted.
+    if (open === null || stagingPathsOf(state.view, open.lease).length === 0) return;
     let entry = this.#entries.get(fileId);
     const lengthBytes = open.file.blockSizeBytes;
     for (let at = entry?.upload.blocks.length ?? 0; at < open.file.blockCount; at++) {
@@ -205,7 +210,7 @@ export class BlockUploads {
     const task = this.#taskOf(open, path, blocks);
     const { fileId } = task;
     const upload = new BlockUpload(task.object.ufsPath, blocks, isWhole);
-    const entry = { upload, staging: this.#stage(upload, task), idle: null };
+    const entry = { lease: open.lease, upload, staging: this.#stage(upload, task), idle: null };
     this.#entries.set(fileId, entry);
     // A file whose early upload has failed is uploaded when it is complete.
     entry.staging.catch(() => this.#entries.get(fileId) === entry && this.#closed(fileId));
@@ -216,7 +221,8 @@ export class BlockUploads {
     const result = await this.#uploaders.stage(upload, task);
     const { staged, ufsFingerprint: fingerprint } = result;
     upload.result = result;
-    if (staged === undefined) this.#parts.onHidden(task.fileId, { kind: "file", fingerprint });
+    if (staged === undefined)
+      this.#parts.leases.noteStaged(task.fileId, { kind: "file", fingerprint });
     if (upload.isWhole && result.lengthBytes === upload.lengthBytes) return result;
     throw mustResend(`The worker has staged only ${result.lengthBytes} bytes`);
   }
@@ -239,11 +245,12 @@ export class BlockUploads {
     };
   }
 
-  /** Ends an upload that no completion is using. */
+  /** Ends an upload, unless a completion has its result. */
   #closed(fileId: InodeId): void {
     this.#expected.delete(fileId);
     const entry = this.#entries.get(fileId);
     if (entry?.upload.userCount === 0) this.#drop(fileId, entry);
+    else if (entry?.upload.result === null) entry.upload.end();
   }
 
   #drop(fileId: InodeId, entry: Entry): void {
@@ -254,12 +261,21 @@ export class BlockUploads {
     upload.end();
     // The next leader may publish what is staged.
     const mayBePublished = upload.isPublished || !this.#parts.journal.isServing();
-    void staging.catch(ignoring()).then(() => {
-      const kept = mayBePublished ? upload.result?.staged : undefined;
-      const keptId = kept?.kind === "upload" ? kept.uploadId : null;
-      for (const begun of upload.begun)
-        if (begun.uploadId !== keptId) void this.#discard(upload.ufsPath, begun);
-    });
+    void staging.catch(ignoring()).then(() => this.#cleanUp(entry, mayBePublished));
+  }
+
+  #cleanUp({ lease, upload }: Entry, mayBePublished: boolean): void {
+    const { state, leases, lazy } = this.#parts;
+    const { result } = upload;
+    const uploads = new Map(upload.begun.map((begun) => [begun.uploadId, begun]));
+    const staged = result?.staged;
+    if (staged?.kind === "upload" && mayBePublished) uploads.delete(staged.uploadId);
+    else if (staged?.kind === "upload") uploads.set(staged.uploadId, staged);
+    for (const one of uploads.values()) void this.#discard(upload.ufsPath, one);
+    // The lease may have ended before the hidden file was there.
+    if (result === null || staged !== undefined || mayBePublished) return;
+    const open = openFileOf(state.view, lease.fileId) ?? lazy.get(lease.fileId);
+    if (open === null) void leases.discardStaged(lease);
   }
 
   /** A worker that has died, or has met an outage, cannot abort its multipart upload. */

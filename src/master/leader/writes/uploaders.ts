@@ -3,13 +3,15 @@
  * leader if there are none.
  * @module
  */
-import { hasReason, isRockpoolError } from "../../../base/common/errors.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
 import type { WorkerId } from "../../../base/common/ids.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { mustResend, parseStagingPath } from "../../../base/common/staging.ts";
 import { Semaphores } from "../../../base/world/concurrency.ts";
+import type { Timer } from "../../../base/world/ports.ts";
 import { deferred } from "../../../base/world/waiting.ts";
+import { PART_BYTES } from "../../../ufs/s3/s3_upload.ts";
 import { stageFile } from "../../../ufs/stage_file.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { BlockMaster } from "../../model/api.ts";
@@ -25,11 +27,16 @@ import { type StoreHealth, StoreReach } from "../durability/store_reach.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import type { BlockUpload } from "./block_upload.ts";
 
-/** Uploads of one worker to one store. A large one takes a part's buffer there. */
+/** Uploads of one worker to one store. All but the small ones take a part's buffer there. */
 const SMALL = { bytesMax: 1024 * 1024, countMax: 64 };
 const LARGE_MAX = 16;
+/** Held objects keep their slots during an outage, and the writers behind them must learn of it. */
+const HELD_SLOT_WAIT_MS = 10_000;
 /** Uploads of files that are still being written. They can be idle for long. */
 const EARLY_MAX = 8;
+
+/** After DATA_LOSS, another worker or the writer may still have the bytes. */
+const PASSING = ["ABORTED", "CANCELLED", "DATA_LOSS"] as const;
 
 export type Workers = Pick<BlockMaster, "workers"> & {
   readonly control: WorkerControl;
@@ -41,8 +48,7 @@ type Holder = { readonly workerId: WorkerId; readonly address: WorkerNetAddress 
 
 /** Whether another attempt, or another worker, may stage the bytes. */
 export function isPassing(error: unknown): boolean {
-  const isInterrupted = isRockpoolError(error, "ABORTED") || isRockpoolError(error, "CANCELLED");
-  return isInterrupted || mayBeAway(error) || hasReason(error, "NO_REPLICA");
+  return mayBeAway(error) || PASSING.some((status) => isRockpoolError(error, status));
 }
 
 export class Uploaders {
@@ -50,6 +56,7 @@ export class Uploaders {
   readonly #reach: StoreReach;
   readonly #slots = {
     small: new Semaphores<string>(SMALL.countMax),
+    medium: new Semaphores<string>(LARGE_MAX),
     large: new Semaphores<string>(LARGE_MAX),
     early: new Semaphores<string>(EARLY_MAX),
   };
@@ -87,10 +94,12 @@ export class Uploaders {
 
   /** A held object keeps its slot until the upload ends. */
   #inSlot(upload: BlockUpload, task: PersistTask, holder: Holder): Promise<PersistResult> {
-    const isSmall = upload.lengthBytes <= SMALL.bytesMax;
-    const slots = this.#slots[!upload.isWhole ? "early" : isSmall ? "small" : "large"];
+    const kind = kindOf(upload);
+    const slots = this.#slots[kind];
     const { promise, resolve, reject } = deferred<PersistResult>();
+    let expiry: Timer | undefined;
     const work = async () => {
+      expiry?.cancel();
       const result = await this.#stageAt(upload, task, holder);
       resolve(result);
       if (result.staged?.kind !== "held") return;
@@ -99,17 +108,22 @@ export class Uploaders {
     };
     const key = `${holder.workerId} ${task.mountId}`;
     // A completion must not wait behind files that are still open.
-    if (!upload.isWhole && slots.isFull(key)) return Promise.reject(NO_EARLY_SLOT);
+    if (kind === "early" && slots.isFull(key)) return Promise.reject(NO_SLOT);
+    if (kind !== "large" && slots.isFull(key))
+      expiry = this.#parts.world.timers.after(HELD_SLOT_WAIT_MS, () => {
+        reject(NO_SLOT);
+        upload.end();
+      });
     slots.run(key, work, upload.obsolete.signal).catch(reject);
     return promise;
   }
 
   async #stageAt(upload: BlockUpload, first: PersistTask, { workerId, address }: Holder) {
-    const blocks = [...upload.blocks];
     const task: PersistTask = {
       ...first,
-      blocks,
-      laterBlocks: upload.isWhole ? undefined : upload.blocksFrom(blocks.length),
+      // A worker of the last release takes no later blocks. It must not begin with some of them.
+      blocks: upload.isWhole ? upload.blocks : [],
+      laterBlocks: upload.isWhole ? undefined : upload.laterBlocks(),
       onBegun: (begun) => void upload.begun.push(begun),
     };
     const abort = new AbortController();
@@ -141,4 +155,9 @@ export class Uploaders {
   }
 }
 
-const NO_EARLY_SLOT = mustResend("The worker is uploading too many open files");
+const NO_SLOT = mustResend("The store has yet to take the worker's earlier files");
+
+function kindOf({ isWhole, lengthBytes }: BlockUpload) {
+  if (!isWhole) return "early";
+  return lengthBytes <= SMALL.bytesMax ? "small" : lengthBytes <= PART_BYTES ? "medium" : "large";
+}
