@@ -211,6 +211,25 @@ describe("Rockpool's Hadoop class and S3A", { skip: !canRunS3a() }, () => {
     await assertFiles("data/through", ["_temporary/f"]);
   });
 
+  test("with write-back, neither a close nor a rename out of staging waits for the store", async (t) => {
+    await hadoop.run("write", "data/back/first");
+    await hadoop.configure({ "rockpool.fs.writetype": "ASYNC_THROUGH" });
+    await hadoop.run("write", "data/back/_temporary/staged");
+    await hadoop.run("list", "data/back");
+    for (const name of ["direct", "moved"])
+      await assert.rejects(hadoop.run("read", `data/back/${name}`), /FileNotFound/);
+    const resume = bucket.minio.silence();
+    t.after(resume);
+    await hadoop.run("write", "data/back/direct");
+    await rename("data/back/_temporary/staged", "data/back/moved");
+    assert.deepEqual(await bucket.stored("data/back"), ["first"]);
+    resume();
+    await bucket.cluster.until(
+      "both are stored",
+      async () => (await bucket.stored("data/back")).join() === "direct,first,moved",
+    );
+  });
+
   test("with commit algorithm 2, too, a file takes at most three requests", async () => {
     await hadoop.configure({ "mapreduce.fileoutputcommitter.algorithm.version": 2 });
     bucket.minio.requests.length = 0;

@@ -1,9 +1,12 @@
 package rockpool.hadoop;
 
+import alluxio.AlluxioURI;
 import alluxio.client.WriteType;
+import alluxio.client.file.DelegatingFileSystem;
 import alluxio.client.file.FileInStream;
 import alluxio.client.file.URIStatus;
 import alluxio.conf.PropertyKey;
+import alluxio.exception.AlluxioException;
 import alluxio.grpc.Bits;
 import alluxio.grpc.CreateDirectoryPOptions;
 import alluxio.grpc.CreateFilePOptions;
@@ -34,10 +37,13 @@ import org.apache.hadoop.fs.Path;
 final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
   /** Sets Rockpool's field awaits_persist, which Alluxio's classes pass on without knowing it. */
   private static final GetStatusPOptions AWAITS_PERSIST = GetStatusPOptions.newBuilder()
-      .setUnknownFields(UnknownFieldSet.newBuilder().addField(1000, UnknownFieldSet.Field.newBuilder().addVarint(1).build()).build())
+      .setUnknownFields(flag(1000))
       .setLoadMetadataType(LoadMetadataPType.NEVER)
       .setCommonOptions(syncInterval(-1))
       .build();
+  /** Sets the field is_write_back. Without it, the masters answer only when the store has the call's files. */
+  private static final FileSystemMasterCommonPOptions WRITE_BACK =
+      FileSystemMasterCommonPOptions.newBuilder().setUnknownFields(flag(1032)).build();
 
   final Availability availability;
 
@@ -52,7 +58,18 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
     // Like the store's driver, a recursive delete includes files that the cluster has not seen.
     own.setIfUnset(PropertyKey.USER_FILE_DELETE_UNCHECKED.getName(), "true");
     initialize(URI.create("alluxio:///"), own);
+    // ClusterWrites waits after a rename where it must, also if the masters have write-back.
+    mFileSystem = new DelegatingFileSystem(mFileSystem) {
+      @Override
+      public void rename(AlluxioURI source, AlluxioURI target, RenamePOptions options) throws IOException, AlluxioException {
+        super.rename(source, target, options.toBuilder().mergeCommonOptions(WRITE_BACK).build());
+      }
+    };
     availability = Availability.of(mAlluxioConf, timeoutMs);
+  }
+
+  private static UnknownFieldSet flag(int number) {
+    return UnknownFieldSet.newBuilder().addField(number, UnknownFieldSet.Field.newBuilder().addVarint(1).build()).build();
   }
 
   @Override
@@ -61,7 +78,11 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
   }
 
   boolean writesThrough() {
-    return mAlluxioConf.getEnum(PropertyKey.USER_FILE_WRITE_TYPE_DEFAULT, WriteType.class).isThrough();
+    return writeType().isThrough();
+  }
+
+  private WriteType writeType() {
+    return mAlluxioConf.getEnum(PropertyKey.USER_FILE_WRITE_TYPE_DEFAULT, WriteType.class);
   }
 
   Map<String, MountPointInfo> mountTable() throws IOException {
@@ -93,6 +114,9 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
   }
 
   OutputStream create(Path path, CreateFilePOptions.Builder options) throws IOException {
+    if (writeType().isAsync()) {
+      options.mergeCommonOptions(WRITE_BACK);
+    }
     return Call.translated(() -> mFileSystem.createFile(getAlluxioPath(path), options.setRecursive(true).build()));
   }
 
