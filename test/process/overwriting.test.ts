@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
-import type { WriteType } from "../../src/client/file_status.ts";
+import type { EffectiveWriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { ufsFileCommand } from "../../src/client/write/worker_write.ts";
 import { openChannel } from "../../src/network/rpc/channel.ts";
@@ -34,8 +34,9 @@ describe("clients that overwrite one path", () => {
     await cluster?.stop();
   });
 
-  async function overwrite(client: FileSystem, path: string, letter: string, writeType: WriteType) {
-    const out = await client.createFile(path, { isOverwrite: true, writeType });
+  async function overwrite(client: FileSystem, path: string, letter: string, type: EffectiveWriteType) {
+    const chosen = type === "DEFAULT" ? {} : { writeType: type };
+    const out = await client.createFile(path, { isOverwrite: true, ...chosen });
     const ended = finished(out);
     ended.catch(() => undefined); // thrown below
     for (let left = FILE_BYTES; left > 0 && !out.destroyed; left -= PIECE_BYTES) {
@@ -54,7 +55,7 @@ describe("clients that overwrite one path", () => {
     return letter;
   }
 
-  for (const writeType of ["MUST_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"] as const)
+  for (const writeType of ["DEFAULT", "MUST_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"] as const)
     test(`${writeType}: the file is one whole version`, async () => {
       const [reader] = clients;
       assert.ok(reader !== undefined);
