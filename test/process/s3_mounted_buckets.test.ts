@@ -103,7 +103,7 @@ test("keys outside the mounts are refused, and the mounts stay", async () => {
   assert.equal(await read(Bucket, "a/one/x"), "a/one/x");
 });
 
-test("a new object costs one lookup and its PUT, and an old one is still replaced", async () => {
+test("a new object costs only its PUT, and an old one is still replaced", async () => {
   const Key = "a/two/unlisted/counted";
   store.put("a/two/unlisted/theirs", "theirs");
   assert.equal(await read(Bucket, "a/two/unlisted/theirs"), "theirs");
@@ -114,7 +114,7 @@ test("a new object costs one lookup and its PUT, and an old one is still replace
     return null;
   };
   await s3.putObject({ Bucket, Key, Body: "new" });
-  assert.deepEqual(asked.sort(), ["GET", "HEAD", "PUT"]);
+  assert.deepEqual(asked, ["PUT"]);
   await s3.putObject({ Bucket, Key, Body: "newer" });
   assert.equal(store.texts[Key], "newer");
 });
