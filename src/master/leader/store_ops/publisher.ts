@@ -8,7 +8,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../../base/common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import { mustResend, parseStagingPath } from "../../../base/common/staging.ts";
 import { notStaged } from "../../../base/common/written_file_error.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
@@ -237,7 +237,8 @@ async function publishEmpty(attempt: Attempt, action: Commit, journal: Journal):
   try {
     return await giveName(attempt, { ...publication, ufsFingerprint });
   } catch (error) {
-    if (!isFinal(error)) throw error;
+    // A full store ends the attempts, too.
+    if (!isFinal(error) && !isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
     await store.remove(temporary, false, { confirm });
     throw error;
   }
