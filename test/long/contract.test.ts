@@ -21,6 +21,7 @@ import {
   INCOMPLETE,
 } from "../sim/system/contract/content.ts";
 import type { Operation } from "../sim/system/contract/history.ts";
+import { typed } from "../sim/system/contract/history.ts";
 import { Driver } from "../sim/system/driver.ts";
 import { clientFrontEnd, type FrontEnd } from "../sim/system/front_ends/client.ts";
 import { kernelFrontEnd } from "../sim/system/front_ends/mount.ts";
@@ -37,7 +38,8 @@ const DEFINITE =
 function argumentsOf(operation: Operation): unknown[] {
   if (operation.kind !== "write") return "to" in operation ? [operation.to] : [];
   const { writeType, mode, openMs, aborts, content } = operation;
-  return [writeType, mode !== "create", openMs, aborts, bytesOf(content).toString("base64")];
+  const sent = writeType === "DEFAULT" ? "ASYNC_THROUGH" : writeType;
+  return [sent, mode !== "create", openMs, aborts, bytesOf(content).toString("base64")];
 }
 
 /** Operations through test/interop/java/Calls.java. */
@@ -91,7 +93,7 @@ test("real processes keep the contract", async (t) => {
   const mount = async () =>
     kernelFrontEnd(
       await mountKernel(
-        await connect({ writeType: setup.mountWriteType, comparesWithStore: false, via: "mount" }),
+        await connect({ ...typed(setup.mountWriteType), comparesWithStore: false, via: "mount" }),
         { folder: dir },
       ),
     );

@@ -17,9 +17,10 @@ import {
   type Operation,
   type Result,
   ROOT,
+  typed,
   type User,
 } from "./contract/history.ts";
-import { certificatesOf, Daemon, S3_PORT, type Site, syncProperties, TIERS } from "./daemons.ts";
+import { certificatesOf, Daemon, pathProperties, S3_PORT, type Site, TIERS } from "./daemons.ts";
 import type { Target } from "./driver.ts";
 import { clientFrontEnd, type FrontEnd } from "./front_ends/client.ts";
 import { javaFrontEnd, type Ports } from "./front_ends/java.ts";
@@ -148,7 +149,7 @@ export class SimulatedCluster implements Target {
     if (this.store instanceof Bucket) this.store.execute("PutObject", { Key: `${ROOT.slice(1)}/` });
     else mkdirSync(uri);
     await this.auditor.mount(ROOT, uri);
-    await this.auditor.setPathDefaults(ROOT, new Map(Object.entries(syncProperties(this.#setup))));
+    await this.auditor.setPathDefaults(ROOT, new Map(Object.entries(pathProperties(this.#setup))));
   }
 
   async logIn(user: string): Promise<Login> {
@@ -216,7 +217,7 @@ export class SimulatedCluster implements Target {
   }
 
   async mountWith(writeType: Setup["mountWriteType"], spoolBytes: number): Promise<Kernel> {
-    const files = await this.#connectMount({ writeType });
+    const files = await this.#connectMount({}, writeType);
     return mountKernel(files, { ...this.#mountOptions(this.#login), spoolBytes });
   }
 
@@ -232,9 +233,14 @@ export class SimulatedCluster implements Target {
     }).start();
   }
 
-  #connectMount(options: Partial<ConnectOptions>): Promise<FileSystem> {
-    const writeType = this.#setup.mountWriteType;
-    return this.connect({ writeType, ...options, comparesWithStore: false, via: "mount" });
+  #connectMount(options: Partial<ConnectOptions>, writeType = this.#setup.mountWriteType) {
+    const isInherited = this.#setup.writesBack && writeType === "ASYNC_THROUGH";
+    return this.connect({
+      ...(isInherited ? {} : typed(writeType)),
+      ...options,
+      comparesWithStore: false,
+      via: "mount",
+    });
   }
 
   #mountOptions({ user }: Login) {

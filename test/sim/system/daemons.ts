@@ -57,10 +57,11 @@ function cacheProperties(folder: string, setup: Setup): Record<string, string> {
   };
 }
 
-export function syncProperties(setup: Setup): Record<string, string> {
+export function pathProperties(setup: Setup): Record<string, string> {
   return {
     "alluxio.user.file.metadata.sync.interval": String(setup.syncIntervalMs),
     "rockpool.user.metadata.negative.cache": String(setup.cachesAbsence),
+    ...(setup.writesBack && { "alluxio.user.file.writetype.default": "ASYNC_THROUGH" }),
   };
 }
 
@@ -100,7 +101,7 @@ function configure(host: string, site: Site): Configuration {
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
     "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
     ...cacheProperties(`${folder}/${host}`, setup),
-    ...(setup.isNested ? {} : syncProperties(setup)),
+    ...(setup.isNested ? {} : pathProperties(setup)),
     ...securityProperties(site),
     "rockpool.master.persistence.blacklist.max.delay": String(STAGING_DELAY_MS),
     "rockpool.s3.port": String(S3_PORT),

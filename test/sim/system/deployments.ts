@@ -15,6 +15,7 @@ export const AGES_MS = [3 * MINUTE_MS, 20 * MINUTE_MS, 120 * MINUTE_MS, 2 * DAY_
 export const DEFAULT_SETTINGS = {
   syncIntervalMs: -1,
   cachesAbsence: false,
+  writesBack: false,
   requiresLogins: false,
   recoversMounts: false,
   ageMs: 0,
@@ -25,7 +26,7 @@ const PACKAGED = {
   masters: 3,
   workers: 2,
   store: "bucket",
-  mountWriteType: "ASYNC_THROUGH",
+  mountWriteType: "DEFAULT",
   recoversMounts: true,
   tiers: 1,
   evictionOrder: "LIRS",
@@ -46,6 +47,7 @@ const DEPLOYMENTS = {
     cachesAbsence: random.chance(0.5),
     requiresLogins: random.chance(0.3),
     recoversMounts: random.chance(0.5),
+    writesBack: random.chance(0.35),
   }),
 } satisfies Record<string, (random: SimRandom) => Partial<Setup>>;
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { dirname, relative } from "node:path/posix";
-import { WRITE_TYPES, type WriteType } from "../../../src/client/file_status.ts";
+import type { EffectiveWriteType } from "../../../src/client/file_status.ts";
 import { SimRandom } from "../random.ts";
 import { ABSENT, EMPTY, version } from "./contract/content.ts";
 import { type Actor, DIRECTORIES, type Kind, type Operation, ROOT } from "./contract/history.ts";
@@ -58,6 +58,18 @@ const OPERATIONS: Readonly<Record<Actor, Weights<Kind>>> = {
   external: { external: 1 },
 };
 
+const WRITE_TYPES: Weights<EffectiveWriteType> = {
+  DEFAULT: 4,
+  ASYNC_THROUGH: 2,
+  CACHE_THROUGH: 1,
+  THROUGH: 1,
+  MUST_CACHE: 1,
+};
+
+/** The type that a write without one has. */
+export const defaultOf = ({ writesBack }: Pick<Setup, "writesBack">) =>
+  writesBack ? "ASYNC_THROUGH" : "DEFAULT";
+
 const FAULTS: Weights<FaultKind> = {
   lostRequest: 1,
   lostReply: 3,
@@ -99,7 +111,7 @@ export class Dice extends SimRandom {
       hasDigestEtags: this.chance(0.5),
       hasAllCalls: this.chance(0.7),
       pageKeys: this.pick([2, 1000, 1000]),
-      mountWriteType: this.pick([...WRITE_TYPES, "ASYNC_THROUGH"]),
+      mountWriteType: this.weighted(WRITE_TYPES),
       cacheBytes: this.chance(0.2) ? SMALL_CACHE_BYTES : AMPLE_CACHE_BYTES,
       tiers: cache.pick([1, 1, 2]),
       evictionOrder: cache.pick(["LIRS", "LIRS", "LRU", "LRFU"]),
@@ -108,7 +120,11 @@ export class Dice extends SimRandom {
     } satisfies Partial<Setup>;
     const deployment = drawDeployment(this.fork("deployment"), fixed.deployment);
     const setup = { ...general, ...deployment, ...fixed };
-    this.setup = { ...setup, isConditional: setup.isConditional && setup.store === "bucket" };
+    this.setup = {
+      ...setup,
+      isConditional: setup.isConditional && setup.store === "bucket",
+      mountWriteType: setup.mountWriteType === "DEFAULT" ? defaultOf(setup) : setup.mountWriteType,
+    };
   }
 
   weighted<K extends string>(weights: Weights<K>): K {
@@ -161,7 +177,7 @@ export class Dice extends SimRandom {
         return { kind, path: directory, to: other, overwrites: this.chance(0.3), persists };
       }
       case "link":
-        return { kind, path, to };
+        return { kind, path, to, writeType };
       case "symlink":
         return { kind, path, target: relative(dirname(path), to), writeType };
       case "delete":
@@ -213,7 +229,7 @@ export class Dice extends SimRandom {
 
   write(actor: Actor, path: string): Operation<"write"> {
     const isClient = actor.startsWith("client");
-    return {
+    const write = {
       kind: "write",
       path,
       content: this.chance(0.06) ? EMPTY : this.version(),
@@ -224,12 +240,18 @@ export class Dice extends SimRandom {
       inParts: actor === "s3" && this.chance(0.3),
       hasMetadata: actor === "s3" && this.chance(0.3),
       waitMs: isClient && this.chance(0.1) ? 500 : 0,
-    };
+    } as const;
+    const isDelayed = write.waitMs > 0 && write.writeType === "DEFAULT";
+    return isDelayed ? { ...write, writeType: "ASYNC_THROUGH" } : write;
   }
 
-  writeType(actor: Actor): WriteType {
+  writeType(actor: Actor): EffectiveWriteType {
     if (actor.startsWith("mount")) return this.setup.mountWriteType;
-    return actor === "s3" ? "CACHE_THROUGH" : this.pick([...WRITE_TYPES, "ASYNC_THROUGH"]);
+    if (actor === "s3") return "CACHE_THROUGH";
+    const drawn = this.weighted(WRITE_TYPES);
+    // Alluxio's client sends the same request for both.
+    const isUnset = drawn === "DEFAULT" || (drawn === "ASYNC_THROUGH" && actor.startsWith("java"));
+    return isUnset ? defaultOf(this.setup) : drawn;
   }
 
   /** Lengths are mostly equal, since those versions are the hardest to tell apart. */

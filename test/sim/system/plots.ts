@@ -258,7 +258,7 @@ const hardLink: Plot = (dice, paths) => {
     const actor = dice.weighted({ client1: 2, client2: 2, mount1: 1 });
     return next(actor, dice.operation(actor, anyOrder(dice, paths)));
   });
-  const link = { kind: "link", path, to } as const;
+  const link = { kind: "link", path, to, writeType: dice.writeType("client1") } as const;
   return {
     given: givenFor(dice, link),
     tasks: [next("client1", link), ...tasks],

@@ -3,7 +3,7 @@
  * from the files that the one before has left. plots.ts draws a scenario from a seed.
  * @module
  */
-import type { WriteType } from "../../../src/client/file_status.ts";
+import type { EffectiveWriteType } from "../../../src/client/file_status.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import type { Actor, Operation } from "./contract/history.ts";
 import type { Deployment } from "./deployments.ts";
@@ -21,16 +21,18 @@ export type Setup = {
   /** False: a bucket lacks bulk deletes and copies of parts, and a folder lacks hard links. */
   readonly hasAllCalls: boolean;
   readonly pageKeys: number;
-  readonly mountWriteType: WriteType;
+  readonly mountWriteType: EffectiveWriteType;
   /** The capacity of each worker. */
   readonly cacheBytes: number;
   readonly tiers: number;
   readonly evictionOrder: "LIRS" | "LRU" | "LRFU";
   readonly fetchConcurrency: number;
   readonly fetchesWholeBlocks: boolean;
-  /** This and the next are path settings of a nested store, and otherwise in the site file. */
+  /** This and the next two are path settings of a nested store, and otherwise in the site file. */
   readonly syncIntervalMs: number;
   readonly cachesAbsence: boolean;
+  /** The masters have ASYNC_THROUGH, which is the only way to write-back for Alluxio's client. */
+  readonly writesBack: boolean;
   /** TLS and tokens. Workers then check permissions, and directory leases bring read grants. */
   readonly requiresLogins: boolean;
   /** Mounts keep a state log. */

@@ -8,6 +8,7 @@ import { concerns } from "./excuses.ts";
 import {
   ATTRIBUTES_MS,
   aliasesOf,
+  awaitsStore,
   type Call,
   changesOf,
   contentAt,
@@ -16,7 +17,6 @@ import {
   type History,
   isExternal,
   isOnMount,
-  isThrough,
   isWithin,
   type Operation,
   rivals,
@@ -190,15 +190,15 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
     },
   },
 
-  /** A write-through edit or symbolic link is visible first, and stays if its upload fails. */
+  /** An edit or a link is visible first, and stays queued if its upload fails. */
   failedUpload: {
     effects: (history) =>
       refusedByStore(history)
         .filter(
           (call) =>
-            /append|patch|symlink/.test(call.kind) &&
+            /append|patch|link/.test(call.kind) &&
             "writeType" in call &&
-            isThrough(call.writeType),
+            awaitsStore(call.writeType),
         )
         .map((call) => ({ ...call, outcome: "unknown" })),
   },

@@ -2,7 +2,7 @@
  * The vocabulary of the contract: operations, and the record of a round as its users saw it.
  * @module
  */
-import type { TtlAction, WriteType } from "../../../../src/client/file_status.ts";
+import type { EffectiveWriteType, TtlAction } from "../../../../src/client/file_status.ts";
 import { ABSENT, type CellRange, type Content } from "./content.ts";
 
 /** Few names, so that operations collide. The root is a bucket of the S3 API. */
@@ -11,7 +11,7 @@ export const DIRECTORIES = [`${ROOT}/d`, `${ROOT}/e`];
 export const FILES = [...DIRECTORIES, ROOT].flatMap((parent) => [`${parent}/x`, `${parent}/y`]);
 export const PATHS = [...DIRECTORIES, ...FILES];
 
-type Data = { content: Content; writeType: WriteType };
+type Data = { content: Content; writeType: EffectiveWriteType };
 /** The caller first reads the file, and changes it only if it is still the same. */
 type Condition = { ifUnchanged?: boolean };
 
@@ -32,10 +32,10 @@ type Arguments = {
   append: Data & { isLocked?: boolean };
   patch: Data & { atCell: number; truncates: boolean };
   rename: { to: string; overwrites: boolean; persists?: boolean };
-  link: { to: string };
-  symlink: { target: string; writeType: WriteType };
+  link: { to: string; writeType: EffectiveWriteType };
+  symlink: { target: string; writeType: EffectiveWriteType };
   delete: Condition & { isRecursive?: boolean; isUnchecked?: boolean };
-  mkdir: { writeType: WriteType };
+  mkdir: { writeType: EffectiveWriteType };
   chmod: { bits: number; by: "attribute" | "acl" | "posix"; isRecursive?: boolean };
   /** Sets an extended attribute, or with "" removes it. */
   label: { label: string };
@@ -147,7 +147,13 @@ export const ATTRIBUTES_MS = 1000;
 
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
 export const isConflictName = (path: string) => /\/\.\w+\.conflict-\d+$/.test(path);
-export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
+export const isThrough = (writeType: EffectiveWriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
+/** Whether success means that the store has the file. */
+export const awaitsStore = (writeType: EffectiveWriteType) =>
+  writeType === "DEFAULT" || isThrough(writeType);
+/** The option of a call. Users get the default by naming no type. */
+export const typed = (writeType: EffectiveWriteType) =>
+  writeType === "DEFAULT" ? {} : { writeType };
 export const isExternal = (call: Call): call is Call<"external"> => call.kind === "external";
 export const isOnMount = ({ actor }: Call) => actor.startsWith("mount");
 export const isChange = ({ kind }: Call) => !/read|list|sync|free|lock/.test(kind);

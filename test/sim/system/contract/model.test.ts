@@ -108,7 +108,7 @@ test("a rename without an answer may leave its file at either name, and a reject
 
 test("appends arrive once, in order, and under all names", () => {
   const calls = [
-    call(0, { kind: "link", path: X, to: Y }),
+    call(0, { kind: "link", path: X, to: Y, writeType: "ASYNC_THROUGH" }),
     call(20, append("3a")),
     call(40, append("4a")),
   ];
@@ -184,7 +184,7 @@ test("a range of a version has that version's bytes", () => {
 
 test("a file that is open on a mount may stay with a hard link when its name is overwritten", () => {
   const calls = [
-    call(0, { kind: "link", path: X, to: Y }),
+    call(0, { kind: "link", path: X, to: Y, writeType: "ASYNC_THROUGH" }),
     call(20, { ...WRITE, content: "3a3b", mode: "overwrite" }, { actor: "mount1", endMs: 90 }),
     call(40, WRITE),
     call(60, { kind: "read", path: Y }, { seen: [OLD] }),
@@ -226,7 +226,7 @@ test("a mount takes a deleted hard link for its file, but only while the name is
       { [X]: OLD },
       { faults: [] },
     );
-  const link = { kind: "link", path: X, to: Y } as const;
+  const link = { kind: "link", path: X, to: Y, writeType: "ASYNC_THROUGH" } as const;
   assert.equal(judged("client1", 40, link), "");
   assert.equal(judged("client1", 2000, link), "linearizable");
   assert.equal(judged("mount1", 40, link), "linearizable");

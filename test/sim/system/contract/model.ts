@@ -4,7 +4,7 @@
  * @module
  */
 import { dirname, resolve } from "node:path/posix";
-import type { WriteType } from "../../../../src/client/file_status.ts";
+import type { EffectiveWriteType } from "../../../../src/client/file_status.ts";
 import {
   ABSENT,
   type Content,
@@ -21,6 +21,7 @@ import {
 import { concerns, excuseOf } from "./excuses.ts";
 import {
   aliasesOf,
+  awaitsStore,
   type Call,
   callsOn,
   DIRECTORIES,
@@ -28,7 +29,6 @@ import {
   type History,
   isExternal,
   isOnMount,
-  isThrough,
   isWithin,
   ROOT,
   rivals,
@@ -83,8 +83,8 @@ function fallbacksAfter(former: File | undefined): Content[] {
   return [former.content, ...former.fallbacks].filter((content) => content !== INCOMPLETE);
 }
 
-function fallbacksOf(writeType: WriteType, former: File | undefined): Content[] {
-  if (isThrough(writeType)) return [];
+function fallbacksOf(writeType: EffectiveWriteType, former: File | undefined): Content[] {
+  if (awaitsStore(writeType)) return [];
   return writeType === "MUST_CACHE" ? [ABSENT] : fallbacksAfter(former);
 }
 
@@ -249,7 +249,10 @@ function setLock(path: string, actor: Call["actor"], isShared: boolean | null): 
 }
 
 function create(call: Call<"mkdir" | "symlink">, content: Content): Step {
-  const file = { content, node: idOf(call), fallbacks: fallbacksOf(call.writeType, undefined) };
+  // By default, a directory is stored with its first file.
+  const isLazy = call.kind === "mkdir" && call.writeType === "DEFAULT";
+  const fallbacks = isLazy ? [ABSENT] : fallbacksOf(call.writeType, undefined);
+  const file = { content, node: idOf(call), fallbacks };
   return atomically(isFree(call.path), (state) =>
     hasParent(state, call.path) ? [put(state, call.path, file)] : [],
   );

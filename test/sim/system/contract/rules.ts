@@ -3,10 +3,11 @@
  * and real clusters alike. exceptions.ts has their limits.
  * @module
  */
-import { ABSENT, type Content, cellsOf, INCOMPLETE, isData } from "./content.ts";
+import { ABSENT, type Content, cellsOf, INCOMPLETE, isData, symlinkTo } from "./content.ts";
 import { excuseOf } from "./excuses.ts";
 import {
   aliasesOf,
+  awaitsStore,
   type Call,
   changesOf,
   contentAt,
@@ -17,7 +18,6 @@ import {
   isConflictName,
   isExternal,
   isOnMount,
-  isThrough,
   isWithin,
   PATHS,
   rivals,
@@ -87,7 +87,7 @@ function isStoredInTime(history: History, call: Call): boolean {
   const stored = storedFor(history, call);
   switch (call.kind) {
     case "write":
-      if (isThrough(call.writeType))
+      if (awaitsStore(call.writeType))
         return stored.some(
           (content) =>
             content === call.content || (isOnMount(call) && content.startsWith(call.content)),
@@ -95,7 +95,14 @@ function isStoredInTime(history: History, call: Call): boolean {
       return call.storeAfter.has(call.path);
     case "append":
     case "patch":
-      return !isThrough(call.writeType) || stored.some((content) => content.includes(call.content));
+      return (
+        !awaitsStore(call.writeType) || stored.some((content) => content.includes(call.content))
+      );
+    case "link":
+      // A cache-only file stays so.
+      return storedAt(call.storeAfter, call.to) === storedAt(call.storeAfter, call.path);
+    case "symlink":
+      return stored.includes(symlinkTo(call.target));
     case "persist":
       return stored.includes(contentAt(history.synced, call.path));
     default: {
@@ -112,9 +119,9 @@ const mayRemove = (call: Call) =>
 
 /** Whether `durable` can judge a call; null if the call promises nothing about the store. */
 export function durabilityOf(history: History, call: Call): "judged" | "skipped" | null {
-  if (call.outcome !== "ok" || !/write|append|patch|persist|delete|rename/.test(call.kind))
+  if (call.outcome !== "ok" || !/write|append|patch|persist|delete|rename|link/.test(call.kind))
     return null;
-  if ("writeType" in call && !isThrough(call.writeType))
+  if ("writeType" in call && !awaitsStore(call.writeType))
     if (
       call.kind !== "write" ||
       call.writeType === "MUST_CACHE" ||
@@ -122,6 +129,8 @@ export function durabilityOf(history: History, call: Call): "judged" | "skipped"
     )
       return null;
   const obscures = (other: Call) => {
+    // The masters may not have seen an earlier external change of the linked file.
+    if (/link/.test(call.kind)) return rivals(call)(other);
     if (call.kind === "persist") return other !== call && deadlineOf(other) >= call.startMs;
     if (!rivals(call)(other) || /chmod|label|persist/.test(other.kind)) return false;
     if (history.storeLog === undefined) return true;
@@ -130,7 +139,7 @@ export function durabilityOf(history: History, call: Call): "judged" | "skipped"
     // S3's delete of a missing key succeeds, while a rename's copy may already be in the store.
     if (call.kind === "delete" && call.actor === "s3" && other.kind === "rename")
       return other.to === call.path;
-    if (call.kind === "write" && !isThrough(call.writeType)) return mayRemove(other);
+    if (call.kind === "write" && !awaitsStore(call.writeType)) return mayRemove(other);
     // Others can supersede an edit before its upload, and unlink a file that is open on a mount.
     return call.kind === "write" ? isOnMount(call) : "content" in call;
   };
@@ -138,8 +147,9 @@ export function durabilityOf(history: History, call: Call): "judged" | "skipped"
 }
 
 /**
- * A write-through, fsync, delete or rename has reached the store when it is acknowledged. An
- * asynchronous overwrite leaves the stored version there until it is persisted.
+ * A write, edit or link has reached the store when it is acknowledged, unless write-back or
+ * MUST_CACHE was chosen. So has an fsync, delete or rename. Write-back leaves the stored version
+ * there until the new one is persisted.
  */
 function* durable(history: History): Iterable<Finding> {
   for (const call of history.calls) {

@@ -21,7 +21,7 @@ import {
   halvesOf,
   INCOMPLETE,
 } from "../contract/content.ts";
-import { DIRECTORIES, type Operation, type Result } from "../contract/history.ts";
+import { DIRECTORIES, type Operation, type Result, typed } from "../contract/history.ts";
 
 export type FrontEnd = (operation: Operation) => Promise<Result>;
 
@@ -57,7 +57,7 @@ async function write(
   const { path, content, writeType, mode, openMs, aborts, waitMs = 0 } = operation;
   const [head, tail] = halvesOf(content);
   const options = {
-    writeType,
+    ...typed(writeType),
     isOverwrite: mode !== "create",
     isStaged: mode === "staged",
     persistWaitMs: waitMs,
@@ -131,7 +131,7 @@ function request(
   const { path } = operation;
   switch (operation.kind) {
     case "append":
-      return files.appendFile(path, bytesOf(operation.content), { writeType: operation.writeType });
+      return files.appendFile(path, bytesOf(operation.content), typed(operation.writeType));
     case "patch": {
       const { atCell, content, truncates, writeType } = operation;
       const offsetBytes = atCell * CELL_BYTES;
@@ -139,7 +139,7 @@ function request(
       return files.patchFile(
         path,
         truncates ? { writes, truncateBytes: offsetBytes } : { writes },
-        { writeType },
+        typed(writeType),
       );
     }
     case "rename": {
@@ -148,9 +148,9 @@ function request(
       return files.rename(path, to, { isOverwrite, persists, replacesEmptyDirectory });
     }
     case "link":
-      return files.posix.link(path, operation.to);
+      return files.posix.link(path, operation.to, typed(operation.writeType));
     case "symlink":
-      return files.posix.symlink(operation.target, path, { writeType: operation.writeType });
+      return files.posix.symlink(operation.target, path, typed(operation.writeType));
     case "delete": {
       const { isRecursive = false, isUnchecked = false } = operation;
       return files.delete(path, { isRecursive, isUnchecked, ifUnchanged });
@@ -171,7 +171,7 @@ function request(
       );
     }
     case "mkdir":
-      return files.createDirectory(path, { writeType: operation.writeType });
+      return files.createDirectory(path, typed(operation.writeType));
     case "sync":
       return files.getStatus(path, { syncIntervalMs: 0 }).then(() => list(files, path, "ALWAYS"));
     case "free":

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { WorkerNetAddress } from "../../../../src/base/common/file_facts.ts";
 import { Semaphore } from "../../../../src/base/world/concurrency.ts";
 import { FileSystem } from "../../../../src/client/file_system.ts";
+import { writeTypeToWire } from "../../../../src/client/master_client.ts";
 import type { MasterPort, WorkerPort } from "../../../../src/client/ports.ts";
 import {
   BlockWorker,
@@ -17,10 +18,7 @@ import {
   type WriteRequestInit,
   type WriteResponse,
 } from "../../../../src/network/proto/gen/block_worker.ts";
-import {
-  FileSystemMasterClientService,
-  WritePType,
-} from "../../../../src/network/proto/gen/file_system_master.ts";
+import { FileSystemMasterClientService } from "../../../../src/network/proto/gen/file_system_master.ts";
 import type { BidiCall } from "../../../../src/network/rpc/channel.ts";
 import { BLOCK_BYTES, bytesOf, halvesOf } from "../contract/content.ts";
 import { isThrough, type Operation, type Result } from "../contract/history.ts";
@@ -60,6 +58,11 @@ export class FileOutStream {
     this.#write = write;
   }
 
+  /** The masters' value decides whether that is write-back. */
+  get #isAsync(): boolean {
+    return /DEFAULT|ASYNC_THROUGH/.test(this.#write.writeType);
+  }
+
   async create(): Promise<void> {
     const { path, mode, writeType } = this.#write;
     const options = {
@@ -67,7 +70,7 @@ export class FileOutStream {
       recursive: true,
       overwrite: mode !== "create",
       replicationMax: -1,
-      writeType: WritePType[writeType],
+      writeType: writeTypeToWire(writeType),
       commonOptions: this.#creation,
     };
     const { fileInfo } = await this.#ports.masters.unary(CreateFile, { path, options }, null);
@@ -99,21 +102,20 @@ export class FileOutStream {
   }
 
   async #addBlock(): Promise<void> {
-    const { path, writeType } = this.#write;
+    const { path } = this.#write;
     const { id } = await this.#ports.masters.unary(GetNewBlockIdForFile, { path }, null);
-    const pinOnCreate = writeType === "ASYNC_THROUGH";
     this.#blocks.push(
       await this.#open({
         type: RequestType.ALLUXIO_BLOCK,
         id,
         spaceToReserve: BLOCK_BYTES,
-        pinOnCreate,
+        pinOnCreate: this.#isAsync,
       }),
     );
   }
 
   async close(): Promise<void> {
-    const { path, writeType } = this.#write;
+    const { path } = this.#write;
     const contentHash = this.#toStore && (await commit(this.#toStore));
     for (const block of [...this.#blocks.slice(-1), ...this.#blocks.slice(0, -1)])
       await commit(block);
@@ -121,8 +123,7 @@ export class FileOutStream {
       commonOptions: newOperation(),
       contentHash,
       ufsLength: this.#toStore && this.#lengthBytes,
-      asyncPersistOptions:
-        writeType === "ASYNC_THROUGH" ? { commonOptions: this.#creation } : undefined,
+      asyncPersistOptions: this.#isAsync ? { commonOptions: this.#creation } : undefined,
     };
     await this.#ports.masters.unary(CompleteFile, { path, options }, null);
   }

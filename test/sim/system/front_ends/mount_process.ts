@@ -4,6 +4,7 @@
  */
 import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
 import { UserClients } from "../../../../src/client/user_clients.ts";
 import { Payload, releaseAll } from "../../../../src/data_plane/payload.ts";
@@ -48,7 +49,11 @@ async function serve(files: FileSystem, kernel: Caches, options: MountOptions) {
     validMs: ATTRIBUTES_MS,
     commitIntervalMs: COMMIT_INTERVAL_MS,
     session: { label: "sim", timeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS },
-    onEvent() {},
+    // Outside the trace's hash, since events name real folders.
+    onEvent: (event: object) =>
+      machine().scheduler.onLine?.(
+        `${" ".repeat(14)}mount: ${inspect(event, { breakLength: Infinity })}`,
+      ),
     recorder: log,
   };
   const saved = existsSync(logPath) ? readStateLog(logPath) : null;

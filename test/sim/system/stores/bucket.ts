@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { ABSENT, bytesOf, type Content } from "../contract/content.ts";
 import { FILES, type Stored } from "../contract/history.ts";
 import type { Setup } from "../scenario.ts";
-import { type Store, storedContentOf } from "./store.ts";
+import { isHidden, type Store, storedContentOf } from "./store.ts";
 
 type Metadata = Readonly<Record<string, string>>;
 type Item = {
@@ -68,6 +68,11 @@ export class Bucket implements Store {
     for (const [key, { content }] of this.#objects)
       if (paths.includes(`/${key}`)) contents.set(`/${key}`, content);
     return contents;
+  }
+
+  leftovers(): string[] {
+    const uploads = Array.from(this.#uploads, ([id, { Key }]) => `${id} of ${Key}`);
+    return [...uploads, ...[...this.#objects.keys()].filter(isHidden)];
   }
 
   etagOf(path: string): string | undefined {

@@ -5,6 +5,7 @@
 import {
   existsSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -15,7 +16,7 @@ import { dirname } from "node:path";
 import { codeOf } from "../../../../src/base/common/errors.ts";
 import { ABSENT, bytesOf, type Content } from "../contract/content.ts";
 import { FILES, type Stored } from "../contract/history.ts";
-import { type Store, storedContentOf } from "./store.ts";
+import { isHidden, type Store, storedContentOf } from "./store.ts";
 
 export class Folder implements Store {
   readonly isConditional = false;
@@ -36,6 +37,10 @@ export class Folder implements Store {
         if (codeOf(error) !== "ENOENT") throw error;
       }
     return contents;
+  }
+
+  leftovers(): string[] {
+    return readdirSync(this.#root, { recursive: true, encoding: "utf8" }).filter(isHidden);
   }
 
   set(path: string, content: Content): void {

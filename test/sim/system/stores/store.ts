@@ -10,9 +10,13 @@ export interface Store extends Pick<History, "isConditional" | "renamesByCopy"> 
   contents(paths?: string[]): Stored;
   /** Where equal contents can have different ETags, it tells them apart. */
   etagOf?(path: string): string | undefined;
+  /** Its hidden files and open multipart uploads. */
+  leftovers(): string[];
   /** ABSENT deletes the file. */
   set(path: string, content: Content): void;
 }
+
+export const isHidden = (path: string) => path.includes(".rockpool.tmp.");
 
 export function storedContentOf(bytes: Uint8Array): Content {
   const target = decodeLinkFile(bytes);

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LEFT_MS } from "../../../../src/master/leader/writes/lease_keeper.ts";
 import { bytesOf, type Content, contentOf } from "../contract/content.ts";
-import { ROOT, type User } from "../contract/history.ts";
+import { awaitsStore, ROOT, type User } from "../contract/history.ts";
 import { AGES_MS } from "../deployments.ts";
 import {
   type Context,
@@ -69,6 +69,8 @@ export function claims(context: Context): Workload {
     await observe();
     const [winner, ...others] = await race(path, among);
     assert.ok(winner !== undefined && others.length === 0, "not exactly one create wins");
+    if (awaitsStore(winner.writeType))
+      assert.equal(cluster.store.contents([path]).get(path), winner.content);
     await release(path, winner.content, winner.writeType !== "MUST_CACHE" && dice.chance(0.5));
   }
 

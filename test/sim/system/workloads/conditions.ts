@@ -3,12 +3,13 @@
  * and otherwise changes nothing. Of several that saw the same version, one wins.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus, FileSystem } from "../../../../src/client/file_system.ts";
 import { closed } from "../../../../src/client/write/closed.ts";
 import { bytesOf, CELL_BYTES, contentOf, sliceOf } from "../contract/content.ts";
-import { FILES } from "../contract/history.ts";
+import { FILES, typed } from "../contract/history.ts";
 import type { Dice } from "../dice.ts";
 import { LABEL } from "../front_ends/client.ts";
 import { send } from "../front_ends/s3.ts";
@@ -124,7 +125,7 @@ export class Conditions implements Workload {
     const isStaged = seen !== null || this.#dice.chance(0.6);
     this.#context.note(writeType);
     const out = await this.#files.createFile(path, {
-      writeType,
+      ...typed(writeType),
       isStaged,
       isOverwrite: seen !== null,
     });
@@ -216,8 +217,8 @@ export class Conditions implements Workload {
       () => guarded.rename(path, `${path}2`),
       () => guarded.posix.link(path, `${path}2`),
       () => guarded.posix.setAttributes(path, { mode: 0o700 }),
-      () => guarded.appendFile(path, "x", { writeType }),
-      () => guarded.writeFile(path, "x", { writeType, isRewrite: true }),
+      () => guarded.appendFile(path, "x", typed(writeType)),
+      () => guarded.writeFile(path, "x", { ...typed(writeType), isRewrite: true }),
     ]);
     assert.equal(await outcomeOf(call()), "ABORTED");
   }

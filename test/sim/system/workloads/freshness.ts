@@ -4,12 +4,13 @@
  * through the cluster shows at once.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { basename, dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
 import { orNull } from "../../../../src/base/common/or_null.ts";
 import { ABSENT, bytesOf } from "../contract/content.ts";
-import { ATTRIBUTES_MS, ROOT } from "../contract/history.ts";
+import { ATTRIBUTES_MS, ROOT, typed } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";
 import type { RecoveringMount } from "../front_ends/mount_process.ts";
 import { libraryHost, mountHost, type Reader, s3Reader } from "./hosts.ts";
@@ -223,12 +224,22 @@ export class Freshness implements Workload {
   async #changeInCluster(path: string): Promise<void> {
     const { dice, note } = this.#context;
     const content = this.#nextContent(path);
-    const writeType = dice.pick(["ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const);
+    const writeType = dice.pick([
+      "DEFAULT",
+      "DEFAULT",
+      "ASYNC_THROUGH",
+      "CACHE_THROUGH",
+      "THROUGH",
+    ] as const);
     note(path, content, writeType);
     await orNull(this.#files.getStatus(path, { loadMetadata: "ALWAYS" }));
     await this.#look(this.#anyReader(), path);
     if (content === ABSENT) await this.#files.delete(path);
-    else await this.#files.writeFile(path, bytesOf(content), { isOverwrite: true, writeType });
+    else
+      await this.#files.writeFile(path, bytesOf(content), {
+        isOverwrite: true,
+        ...typed(writeType),
+      });
     this.#timelines.confirm(path, content);
     await this.#lookEverywhere(path);
     await orNull(this.#files.getStatus(path, { awaitsPersist: true }));

@@ -1,14 +1,17 @@
 /**
  * Jobs that commit as Hadoop's do. Staged files stay out of the store until something demands them,
- * and a job whose marker was written is in the store.
+ * and the rename that takes them out waits for the store. With write-back, the job's marker does.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { orNull } from "../../../../src/base/common/or_null.ts";
 import { OUTAGE_MAX_MS } from "../../../../src/master/leader/durability/job_commits.ts";
 import { bytesOf, type Content, contentOf, EMPTY } from "../contract/content.ts";
-import { ROOT } from "../contract/history.ts";
+import { awaitsStore, ROOT, typed } from "../contract/history.ts";
 import { STAGING_DELAY_MS } from "../daemons.ts";
+import { defaultOf } from "../dice.ts";
 import {
   type Context,
   eventually,
@@ -103,15 +106,22 @@ export class Jobs implements Workload {
     await this.#files.delete(output, { isRecursive: true });
   }
 
-  async #move({ output, staging, parts }: Job): Promise<void> {
-    if (this.#context.dice.chance(0.5))
-      await this.#files.rename(`${staging}/task`, `${output}/k=1`);
-    else {
-      await this.#files.createDirectory(`${output}/k=1`);
-      for (const name of parts.keys())
-        await this.#files.rename(`${staging}/task/${name}`, `${output}/k=1/${name}`);
+  async #move(job: Job): Promise<void> {
+    const { dice } = this.#context;
+    const [task, target] = [`${job.staging}/task`, `${job.output}/k=1`];
+    const assertStored = (count: number) =>
+      assert.ok(dice.setup.writesBack || this.#storedIn(target, job) >= count, "a rename is early");
+    if (dice.chance(0.5)) {
+      await this.#files.rename(task, target);
+      assertStored(job.parts.size);
+    } else {
+      await this.#files.createDirectory(target);
+      for (const [at, name] of [...job.parts.keys()].entries()) {
+        await this.#files.rename(`${task}/${name}`, `${target}/${name}`);
+        assertStored(at + 1);
+      }
     }
-    await this.#files.delete(staging, { isRecursive: true });
+    await this.#files.delete(job.staging, { isRecursive: true });
   }
 
   async #mark(job: Job): Promise<void> {
@@ -152,7 +162,11 @@ export class Jobs implements Workload {
     if (outcome !== "ok" || dice.setup.workers === 1) assert.equal(outcome, "DATA_LOSS");
     assert.equal(await this.#files.exists(job.marker), outcome === "ok");
     await cluster.heal();
-    if (outcome !== "ok") await this.#mark(job);
+    if (outcome === "ok") return;
+    // A rename that has failed has moved its files all the same.
+    for (const name of job.parts.keys())
+      await orNull(this.#files.rename(`${job.staging}/task/${name}`, `${job.output}/k=1/${name}`));
+    await this.#mark(job);
   }
 
   async #demand(job: Job): Promise<void> {
@@ -178,12 +192,19 @@ export class Jobs implements Workload {
   async #writeWithFault(): Promise<void> {
     const { dice } = this.#context;
     const job = this.#newJob();
-    const writeType = dice.pick(["ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const);
+    const writeType = dice.pick([
+      defaultOf(dice.setup),
+      "ASYNC_THROUGH",
+      "CACHE_THROUGH",
+      "THROUGH",
+    ] as const);
     const write = (name: string, content: Content) =>
-      this.#files.writeFile(`${job.output}/${name}`, bytesOf(content), { writeType });
+      this.#files.writeFile(`${job.output}/${name}`, bytesOf(content), typed(writeType));
     for (const name of ["first", "second"]) await write(name, EMPTY);
     await withFault(this.#context, [...FAULTS, "killLeader", "pauseLeader", "fullCache"], () =>
-      Promise.all(Array.from(job.parts, ([name, content]) => write(name, content))),
+      Promise.all(Array.from(job.parts, ([name, content]) => write(name, content))).then(() => {
+        if (awaitsStore(writeType)) assert.equal(this.#storedIn(job.output, job), job.parts.size);
+      }),
     );
     for (const [name, content] of job.parts)
       assert.equal(contentOf(await this.#files.readFile(`${job.output}/${name}`)), content);

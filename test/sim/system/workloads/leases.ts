@@ -3,6 +3,7 @@
  * A writer's bytes get a name exactly if its lease is still valid, and at the right path.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,10 +17,9 @@ import {
   halvesOf,
   INCOMPLETE,
 } from "../contract/content.ts";
-import { isThrough, type Operation, ROOT, storedAt } from "../contract/history.ts";
+import { awaitsStore, isThrough, ROOT, storedAt } from "../contract/history.ts";
 import type { Dice } from "../dice.ts";
 import { list } from "../front_ends/client.ts";
-import { FileOutStream, type Ports } from "../front_ends/java.ts";
 import {
   type Context,
   outcomeOf,
@@ -28,51 +28,14 @@ import {
   type Workload,
   withFault,
 } from "./workload.ts";
+import { clientProgram, javaProgram, type Program, type Stream, type Write } from "./writers.ts";
 
-type Write = Operation<"write">;
-type Stream = { close(tail: Buffer): Promise<unknown>; abort(): Promise<unknown> };
-/** Opens a file, and writes the first bytes. */
-type Program = (write: Write, head: Buffer) => Promise<Stream>;
 type Writer = Write & { readonly host: Remote<Program>; readonly stream: Stream };
 /** `holder` has the lease to complete or overwrite it. */
 type File = { readonly content: Content; holder?: Writer };
 
 const PATHS = [`${ROOT}/d/x`, `${ROOT}/x`];
 const HOSTS = ["client1", "client2", "java1", "java2"];
-
-const clientProgram =
-  (files: FileSystem): Program =>
-  async ({ path, mode, writeType }, head) => {
-    const options = { writeType, isOverwrite: mode !== "create", isStaged: mode === "staged" };
-    const out = await files.createFile(path, options);
-    const closed = new Promise((resolve) => out.on("error", () => {}).once("close", resolve));
-    const abort = () => Promise.all([out.destroy(), closed]);
-    out.write(head);
-    return {
-      abort,
-      close(tail) {
-        out.write(tail);
-        return out.publish().finally(abort);
-      },
-    };
-  };
-
-const javaProgram =
-  (ports: Ports, worker: ConstructorParameters<typeof FileOutStream>[1]): Program =>
-  async (write, head) => {
-    const out = new FileOutStream(ports, worker, write);
-    const abort = async () => out.cancel();
-    await out.create();
-    await out.write(head);
-    return {
-      abort,
-      close: (tail) =>
-        out
-          .write(tail)
-          .then(() => out.close())
-          .finally(abort),
-    };
-  };
 
 export class Leases implements Workload {
   readonly #context: Context;
@@ -202,7 +165,7 @@ export class Leases implements Workload {
     this.#unfinished.delete(writer);
     this.#names.set(path, { content });
     this.#published.add(content);
-    if (isThrough(writeType))
+    if (awaitsStore(writeType))
       assert.equal(this.#context.cluster.store.contents().get(path), content);
   }
 

@@ -2,11 +2,14 @@
  * Programs that lock one file: through a client's session, or through a mount.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import type { LockRange } from "../../../../src/base/common/file_lock.ts";
-import type { FileSystem, WriteType } from "../../../../src/client/file_system.ts";
+import type { EffectiveWriteType } from "../../../../src/client/file_status.ts";
+import type { FileSystem } from "../../../../src/client/file_system.ts";
 import { LOCK_TYPES } from "../../../../src/front_ends/fuse/kernel/protocol.ts";
+import { typed } from "../contract/history.ts";
 import type { Descriptor, Kernel } from "../front_ends/kernel.ts";
 import { SESSION_TIMEOUT_MS } from "../scenario.ts";
 import { outcomeOf } from "./workload.ts";
@@ -24,7 +27,7 @@ export interface Locker {
   write(owner: bigint, bytes: Buffer): Promise<unknown>;
 }
 
-type Target = { anyName(): string; anyWriteType(): WriteType };
+type Target = { anyName(): string; anyWriteType(): EffectiveWriteType };
 
 export async function clientLocker(files: FileSystem, target: Target): Promise<Locker> {
   const { sessions } = files;
@@ -46,10 +49,10 @@ export async function clientLocker(files: FileSystem, target: Target): Promise<L
     async write(_owner, content) {
       const [path, writeType] = [target.anyName(), target.anyWriteType()];
       if (Math.random() < 0.5)
-        return guarded.patchFile(path, { writes: [{ offsetBytes: 0, content }] }, { writeType });
+        return guarded.patchFile(path, { writes: [{ offsetBytes: 0, content }] }, typed(writeType));
       const rest = (await files.readFile(path)).subarray(content.length);
       return guarded.writeFile(path, Buffer.concat([content, rest]), {
-        writeType,
+        ...typed(writeType),
         isRewrite: true,
       });
     },

@@ -2,10 +2,12 @@
  * Eviction never takes the only copy of a block or a pinned one, and all space comes back.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ORPHAN_GRACE_MS } from "../../../../src/daemon/master/parts.ts";
 import { BLOCK_BYTES, bytesOf } from "../contract/content.ts";
+import { typed } from "../contract/history.ts";
 import { CHANGES, Tree } from "./tree.ts";
 import { type Context, eventually, outcomeOf, type Workload, withFault } from "./workload.ts";
 
@@ -75,7 +77,7 @@ export function pressure(context: Context): Workload {
   async function fillDuringWrite(path: string): Promise<void> {
     const [content, writeType] = [dice.version([8]), dice.writeType("client1")];
     note(path, content, writeType);
-    const out = await files.createFile(path, { writeType, isOverwrite: true });
+    const out = await files.createFile(path, { ...typed(writeType), isOverwrite: true });
     out.write(bytesOf(content));
     await sleep(dice.pick([100, 100, 2 * HEARTBEAT_MS]));
     await cluster.fillCaches();

@@ -16,7 +16,7 @@ import {
   EMPTY,
   halvesOf,
 } from "../contract/content.ts";
-import { isThrough, ROOT, storedAt } from "../contract/history.ts";
+import { awaitsStore, ROOT, storedAt } from "../contract/history.ts";
 import type { Descriptor } from "../front_ends/kernel.ts";
 import { COMMIT_INTERVAL_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
 import { machine } from "../machine/machine.ts";
@@ -182,7 +182,7 @@ export class Recovery implements Workload {
     const isWritten =
       (await written) && (!syncs || (await this.#succeeds("fsync", this.#send(file, "fsync"))));
     const isWhole = (await this.#succeeds("close", this.#kernel.close(file))) && isWritten;
-    const isDurable = isThrough(mountWriteType) || (syncs && mountWriteType !== "MUST_CACHE");
+    const isDurable = awaitsStore(mountWriteType) || (syncs && mountWriteType !== "MUST_CACHE");
     if (isWhole && isDurable)
       assert.equal(cluster.store.contents([path]).get(path), states.at(-1), "it is not stored");
     await this.#expect(path, isWhole ? states.slice(-1) : states);

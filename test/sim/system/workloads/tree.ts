@@ -3,9 +3,11 @@
  * add their own steps to these.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FileSystem, WriteType } from "../../../../src/client/file_system.ts";
+import { type EffectiveWriteType, withDelay } from "../../../../src/client/file_status.ts";
+import type { FileSystem } from "../../../../src/client/file_system.ts";
 import {
   ABSENT,
   bytesOf,
@@ -15,7 +17,15 @@ import {
   contentOf,
   patched,
 } from "../contract/content.ts";
-import { DIRECTORIES, FILES, isThrough, isWithin, ROOT, storedAt } from "../contract/history.ts";
+import {
+  awaitsStore,
+  DIRECTORIES,
+  FILES,
+  isWithin,
+  ROOT,
+  storedAt,
+  typed,
+} from "../contract/history.ts";
 import type { Dice, Weights } from "../dice.ts";
 import { LABEL, list, versionOf } from "../front_ends/client.ts";
 import { type Context, eventually, outcomeOf } from "./workload.ts";
@@ -100,23 +110,23 @@ export class Tree {
     assert.ok(this.#isStored(path), `the store lags behind at ${path}`);
   }
 
-  #written(path: string, content: Content, writeType: WriteType): void {
+  #written(path: string, content: Content, writeType: EffectiveWriteType): void {
     const file = Object.assign(this.fileAt(path), { content });
-    if (isThrough(writeType) && this.namesOf(file).length === 1) this.#assertStored(path);
+    if (awaitsStore(writeType)) for (const name of this.namesOf(file)) this.#assertStored(name);
   }
 
   async overwrite(path: string): Promise<void> {
     const { content, writeType } = this.#draw();
-    const options = { writeType, isOverwrite: true, isStaged: this.#dice.chance(0.5) };
+    const options = { ...typed(writeType), isOverwrite: true, isStaged: this.#dice.chance(0.5) };
     const persistWaitMs = this.#dice.pick([0, 0, 0, 1500]);
     await this.#files.writeFile(path, bytesOf(content), { ...options, persistWaitMs });
     this.names.set(path, { content, isCacheOnly: writeType === "MUST_CACHE", label: "" });
-    this.#written(path, content, writeType);
+    this.#written(path, content, withDelay(writeType, persistWaitMs));
   }
 
   async rewrite(path: string): Promise<void> {
     const { content, writeType } = this.#draw();
-    await this.#files.writeFile(path, bytesOf(content), { writeType, isRewrite: true });
+    await this.#files.writeFile(path, bytesOf(content), { ...typed(writeType), isRewrite: true });
     this.fileAt(path).isCacheOnly = writeType === "MUST_CACHE";
     this.#written(path, content, writeType);
   }
@@ -125,7 +135,7 @@ export class Tree {
     const old = this.fileAt(path).content;
     if (cellsOf(old).length >= CELLS_MAX) return this.rewrite(path);
     const { content, writeType } = this.#draw([1, 1, 4]);
-    await this.#files.appendFile(path, bytesOf(content), { writeType });
+    await this.#files.appendFile(path, bytesOf(content), typed(writeType));
     this.#written(path, old + content, writeType);
   }
 
@@ -135,7 +145,7 @@ export class Tree {
     const offsetBytes = patch.atCell * CELL_BYTES;
     const writes = [{ offsetBytes, content: bytesOf(content) }];
     const truncateBytes = patch.truncates ? offsetBytes : undefined;
-    await this.#files.patchFile(path, { writes, truncateBytes }, { writeType });
+    await this.#files.patchFile(path, { writes, truncateBytes }, typed(writeType));
     this.#written(path, patched(this.fileAt(path).content, patch), writeType);
   }
 
@@ -154,10 +164,14 @@ export class Tree {
 
   async link(path: string): Promise<void> {
     const to = this.#dice.pick(FILES);
-    this.#context.note(to);
-    const outcome = await outcomeOf(this.#files.posix.link(path, to));
+    const writeType = this.#dice.writeType("client1");
+    this.#context.note(to, writeType);
+    const outcome = await outcomeOf(this.#files.posix.link(path, to, typed(writeType)));
     assert.equal(outcome, this.names.has(to) ? "ALREADY_EXISTS" : "ok");
-    if (outcome === "ok") this.names.set(to, this.fileAt(path));
+    if (outcome !== "ok") return;
+    const file = this.fileAt(path);
+    this.names.set(to, file);
+    if (awaitsStore(writeType) && !file.isCacheOnly) this.#assertStored(to);
   }
 
   move(from: string, to: string): void {
@@ -179,9 +193,7 @@ export class Tree {
   async #discard(path: string): Promise<void> {
     const top = this.#dice.pick([path, `${ROOT}/trash`]);
     if (top !== path) {
-      await this.#files.createDirectory(`${top}/current`, {
-        writeType: this.#dice.writeType("client1"),
-      });
+      await this.#files.createDirectory(`${top}/current`, typed(this.#dice.writeType("client1")));
       await this.#files.rename(path, `${top}/current/tree`);
     }
     await this.#files.delete(top, { isRecursive: true, isUnchecked: this.#dice.chance(0.3) });

@@ -26,6 +26,7 @@ import { Outliers } from "./outliers.ts";
 import { Permissions } from "./permissions.ts";
 import { pressure } from "./pressure.ts";
 import { Recovery } from "./recovery.ts";
+import { Storing } from "./storing.ts";
 import { Surroundings } from "./surroundings.ts";
 import type { Context, Workload } from "./workload.ts";
 import { WriteBack } from "./write_back.ts";
@@ -62,15 +63,20 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
     create: (context) => new Recovery(context),
     needs: { recoversMounts: true },
   },
+  storing: {
+    stepCount: 14,
+    create: (context) => new Storing(context),
+    needs: { writesBack: false },
+  },
   writeBack: {
     stepCount: 10,
     create: (context) => new WriteBack(context),
-    needs: { mountWriteType: "ASYNC_THROUGH" },
+    needs: { writesBack: false },
   },
   checkpoints: {
     stepCount: 5,
     create: (context) => new Checkpoints(context),
-    needs: { mountWriteType: "ASYNC_THROUGH" },
+    needs: { mountWriteType: "ASYNC_THROUGH", writesBack: true },
   },
   surroundings: { stepCount: 2, create: (context) => new Surroundings(context) },
   outliers: {

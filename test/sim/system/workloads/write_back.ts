@@ -59,14 +59,15 @@ export class WriteBack implements Workload {
     emptyInbox: [1, () => this.#emptyInbox()],
   };
   readonly #context: Context;
-  readonly #library: Host;
+  /** Both have chosen write-back. */
+  #library!: Host;
   #kernel!: Kernel;
+  /** Its close waits for the store. */
   #through!: Kernel;
   #count = 0;
 
   constructor(context: Context) {
     this.#context = context;
-    this.#library = libraryHost(context.cluster.auditor);
   }
 
   get #files() {
@@ -76,8 +77,12 @@ export class WriteBack implements Workload {
   async start(): Promise<void> {
     const { cluster, dice } = this.#context;
     await this.#files.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
+    this.#library = libraryHost(await cluster.connect({ writeType: "ASYNC_THROUGH" }));
     this.#kernel = await cluster.mountWith("ASYNC_THROUGH", SPOOL_BYTES);
-    this.#through = await cluster.mountWith(dice.pick(["THROUGH", "CACHE_THROUGH"]), SPOOL_BYTES);
+    this.#through = await cluster.mountWith(
+      dice.pick(["DEFAULT", "DEFAULT", "THROUGH", "CACHE_THROUGH"]),
+      SPOOL_BYTES,
+    );
   }
 
   async finish(): Promise<void> {
@@ -150,7 +155,7 @@ export class WriteBack implements Workload {
     if (old !== ABSENT) await this.#files.writeFile(path, bytesOf(old), { writeType: "THROUGH" });
     const seen = new Set([old]);
     cluster.onStoreChange(() => seen.add(this.#stored(path)));
-    const kernel = dice.chance(0.3) ? this.#through : this.#kernel;
+    const kernel = dice.chance(0.5) ? this.#through : this.#kernel;
     const file = await kernel.open(path, WRITING);
     const content = await (dice.chance(0.2)
       ? this.#writePreallocated(kernel, file)
@@ -169,7 +174,10 @@ export class WriteBack implements Workload {
       handle: null,
       change: { mode: 0o755 },
     });
-    await this.#perhapsWithFault(() => kernel.close(file));
+    await this.#perhapsWithFault(async () => {
+      await kernel.close(file);
+      if (kernel === this.#through) assert.equal(this.#stored(path), content);
+    });
     assert.equal(await this.#library.read(path), content);
     assert.equal((await this.#files.getStatus(path)).mode, 0o755);
     await this.#untilStored(path, content);
