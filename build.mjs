@@ -28,7 +28,7 @@ export const nodeTarget = {
   sourcemap: true,
   format: "esm",
   platform: "node",
-  target: "node20",
+  target: "node26",
   packages: "external",
   loader: { ".wasm": "binary" },
   logLevel: "warning",

@@ -28,7 +28,7 @@ export async function watchElections(cluster: LocalCluster, minutes: number) {
   const terms = new Set([await termNow()]);
   const loads: number[] = [];
   try {
-    for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs;) {
       await client.writeFile(`/busy/${loads.length}`, "busy");
       terms.add(await termNow());
       loads.push(loadavg()[0] ?? 0);

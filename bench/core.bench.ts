@@ -131,7 +131,7 @@ async function clusters(pairs: number, rounds: number): Promise<Record<Flavour, 
   writeFileSync(tokens, `${process.env["USER"] ?? "root"} read ${TOKEN}\n`);
   const runtimeFolder = join(folder, "runtime");
   mkdirSync(runtimeFolder);
-  const edge = await openRuntime("node20", runtimeFolder);
+  const edge = await openRuntime("node", runtimeFolder);
   const none = (): Samples => ({
     "write, worker": [],
     "read, worker": [],

@@ -36,7 +36,7 @@ type Minio = Awaited<ReturnType<typeof startMinio>>;
 /** Asks the bucket, which costs the leader nothing. */
 async function storedCount({ client }: Minio, Prefix: string): Promise<number> {
   let count = 0;
-  for (let StartAfter: string | undefined; ; ) {
+  for (let StartAfter: string | undefined; ;) {
     const page = await client.listObjectsV2({ Bucket: BUCKET, Prefix, StartAfter });
     count += page.Contents?.filter(({ Size }) => Size === SMALL.length).length ?? 0;
     if (page.IsTruncated !== true) return count;

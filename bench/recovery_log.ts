@@ -97,7 +97,7 @@ function readSegments(folder: string): number {
   let bytes = 0;
   for (const sequence of listSegments(fileSystem, folder).slice(0, -1)) {
     const file = fileSystem.openSync(pathOfSegment(folder, sequence), "read");
-    for (let count = file.readSync(buffer, 0), at = 0; count > 0; ) {
+    for (let count = file.readSync(buffer, 0), at = 0; count > 0;) {
       bytes += count;
       at += count;
       count = file.readSync(buffer, at);

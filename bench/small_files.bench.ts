@@ -104,7 +104,7 @@ async function compare(
   for (const { name, of } of workloads) {
     const all = places.map((place) => ({ place, measure: of(place), found: [] as number[] }));
     for (const { measure } of all)
-      for (const begunMs = performance.now(); performance.now() - begunMs < WARM_UP_MS; )
+      for (const begunMs = performance.now(); performance.now() - begunMs < WARM_UP_MS;)
         await measure();
     for (let round = 0; round < ROUNDS; round++)
       for (const { measure, found } of all) found.push(await measure());

@@ -11,8 +11,7 @@ import assert from "node:assert/strict";
 import { loadavg } from "node:os";
 import { FileSystem } from "../src/client/file_system.ts";
 import { s3aSettings, sparkSetup } from "../test/engines/setup.ts";
-import { startSpark } from "../test/engines/spark.ts";
-import { fetchJars } from "../test/interop/java_client.ts";
+import { s3aForSpark, startSpark } from "../test/engines/spark.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { type Minio, mountOptionsFor, startMinio } from "../test/services/minio_server.ts";
@@ -46,7 +45,7 @@ async function sparkSettings(cluster: LocalCluster, endpoint: string) {
   return {
     ...ours,
     ...s3aSettings(endpoint, ACCESS_KEY, SECRET_KEY, "spark.hadoop."),
-    [path]: `${ours[path]}:${fetchJars("bench/spark/pom.xml", "spark-bench")}/*`,
+    [path]: `${ours[path]}:${s3aForSpark()}`,
     "spark.hadoop.fs.s3a.directory.marker.retention": "keep", // the default since Hadoop 3.4
     "spark.master": "local[1]",
     "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",

@@ -60,7 +60,7 @@ await withCleanUp(async (scratch, defer) => {
   const probe = await data.smallFiles(1);
   const [path, probePath] = [dataset.fresh(), probe.fresh()];
   const save = { ...probe, work: "save", count: CHECKPOINT_BYTES, expected: CHECKPOINT_BYTES };
-  const jobs = [];
+  const jobs: Awaited<ReturnType<typeof startJob>>[] = [];
   for (const route of COMPARED) {
     const job = await startJob(route, server, join(scratch, route), defer);
     await job.loader.run({ ...probe, work: "list" }, probePath); // waits for Python's imports

@@ -1,6 +1,6 @@
 # An image for masters, workers and commands. In a clone: docker build -f deploy/Dockerfile -t rockpool .
 # Node is pinned, so that a new build of the same source behaves the same.
-ARG NODE_IMAGE=node:24.24.0-bookworm-slim
+ARG NODE_IMAGE=node:26.15.1-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build

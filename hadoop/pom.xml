@@ -7,8 +7,8 @@
   <version>0.8.0</version>
   <packaging>jar</packaging>
   <properties>
-    <maven.compiler.source>8</maven.compiler.source>
-    <maven.compiler.target>8</maven.compiler.target>
+    <!-- As Alluxio's own client: the jar runs in the engine's JVM, however old that is. -->
+    <maven.compiler.release>8</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
@@ -31,6 +31,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
+        <version>3.16.0</version>
         <configuration>
           <excludes><exclude>rockpool/build/**</exclude></excludes>
         </configuration>

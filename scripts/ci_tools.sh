@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that the slower suites drive: a browser, an SSH server, rsync, an LDAP
-# server, nginx, GlusterFS, and tools of file systems. Needs root.
+# server, nginx, GlusterFS, JDK 17, and tools of file systems. Needs root.
 # Ends with 0 when all of them are there, and network namespaces can be made.
 set -uo pipefail
 declare -A package=(
@@ -13,6 +13,8 @@ PATH="$PATH:/usr/sbin:/sbin"
 for program in "${!package[@]}"; do
   command -v "$program" >/dev/null || missing+=("${package[$program]}")
 done
+# For Alluxio's own programs: see test/jdk.ts.
+compgen -G '/usr/lib/jvm/java-17-*/bin/javac' >/dev/null || missing+=(openjdk-17-jdk-headless)
 # For Alluxio's own FUSE process.
 [[ $(ldconfig -p) == *libfuse.so.2* ]] || missing+=(libfuse2)
 # Whether this user may make hosts of network namespaces, joined by a bridge.

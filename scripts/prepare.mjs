@@ -21,10 +21,8 @@ function run(what, command, args) {
 const modifiedMs = (path) => (existsSync(path) ? statSync(path).mtimeMs : 0);
 
 export function checkNode() {
-  const isFrom = (version) =>
-    process.versions.node.localeCompare(version, "en", { numeric: true }) >= 0;
-  if (isFrom("22.2") || (isFrom("20.15") && !isFrom("21"))) return;
-  console.error(`Node 20.15, or 22.2 or newer, is needed; this is ${process.versions.node}.`);
+  if (Number.parseInt(process.versions.node, 10) >= 26) return;
+  console.error(`Node 26 or newer is needed; this is ${process.versions.node}.`);
   process.exit(1);
 }
 

@@ -9,6 +9,7 @@
  *
  * Other flags are those of process_tests.mjs.
  */
+
 import { execFileSync, spawn } from "node:child_process";
 import {
   chmodSync,
@@ -22,6 +23,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { JDK_17 } from "../test/jdk.ts";
 import { followMoves } from "./moved_sources.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import { countsText } from "./run_bundles.mjs";
@@ -87,6 +89,8 @@ async function runTests(folder, words) {
     env: {
       ROCKPOOL_ROUNDS: "2",
       ...process.env,
+      // These tests run Alluxio's programs with the `java` of the PATH.
+      PATH: `${JDK_17}/bin:${process.env.PATH}`,
       ROCKPOOL_CACHE: resolve(process.env.ROCKPOOL_CACHE ?? ".cache"),
     },
     stdio: ["ignore", "pipe", "inherit"],

@@ -236,7 +236,7 @@ async function runOne(seed, { isTraced, otherNode }) {
 async function findBug(script, cleanScript, shows) {
   const others = {};
   const isShown = ({ failure }) => failure !== null && shows.includes(failure.invariant);
-  for (let first = 1; first <= PLANTED_SEEDS_MAX; ) {
+  for (let first = 1; first <= PLANTED_SEEDS_MAX;) {
     let found = null;
     const onResult = (result) => {
       if (result.failure !== null && !isShown(result))

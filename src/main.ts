@@ -301,9 +301,8 @@ setFlagsFromString("--no-parallel-scavenge");
 // whole calls alive until a full collection.
 setFlagsFromString("--no-allocation-site-pretenuring");
 // A call runs hundreds of functions once each, and Maglev's code for them is a third slower than
-// TurboFan's, which by default comes only after many thousands of calls. Node 20 lacks the flag.
-if (Number.parseInt(process.versions.v8, 10) >= 12)
-  setFlagsFromString("--invocation-count-for-turbofan=500");
+// TurboFan's, which by default comes only after many thousands of calls.
+setFlagsFromString("--invocation-count-for-turbofan=500");
 
 run(process.argv.slice(2)).catch((error: unknown) => {
   // The logger does not exist yet: the command line or the configuration is invalid.

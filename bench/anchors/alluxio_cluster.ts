@@ -4,6 +4,7 @@
  * Rockpool with it.
  * @module
  */
+
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -13,6 +14,7 @@ import { ignoring } from "../../src/base/common/errors.ts";
 import { BlockMasterClientService } from "../../src/network/proto/gen/block_master.ts";
 import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { fetchJars } from "../../test/interop/java_client.ts";
+import { JAVA_17 } from "../../test/jdk.ts";
 
 const MASTERS = [0, 1, 2] as const;
 const OPENS = ["java.lang", "java.util", "sun.nio.ch", "java.nio"].map(
@@ -98,7 +100,7 @@ export class AlluxioCluster {
   }
 
   #spawn(flags: readonly string[], mainClass: string): ChildProcess {
-    return spawn("java", [...flags, "-cp", this.#classpath, mainClass], { stdio: "ignore" });
+    return spawn(JAVA_17, [...flags, "-cp", this.#classpath, mainClass], { stdio: "ignore" });
   }
 
   startMaster(i: number): void {
@@ -117,7 +119,7 @@ export class AlluxioCluster {
         "alluxio.cli.Format",
         "master",
       ];
-      execFileSync("java", format, { stdio: "ignore" });
+      execFileSync(JAVA_17, format, { stdio: "ignore" });
     }
     for (const i of MASTERS) this.startMaster(i);
     for (const [i, master] of this.#masters.entries())

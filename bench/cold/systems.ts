@@ -14,7 +14,7 @@ import { ACCESS_KEY, SECRET_KEY } from "../../test/services/s3_servers.ts";
 import { AlluxioCluster } from "../anchors/alluxio_cluster.ts";
 
 const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "cold");
-const PACKAGES = ["pyarrow==21.0.0", "numpy==2.2.6", "safetensors==0.6.2"];
+const PACKAGES = ["pyarrow==27.0.0", "numpy==2.6.0", "safetensors==0.8.0"];
 export const READS = "bench/cold/reads.py";
 
 export type Site = {

@@ -2,6 +2,7 @@
  * The clients whose waits are measured. Each writes and reads small files in one directory.
  * @module
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -10,6 +11,7 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { jvmSetup } from "../../test/engines/setup.ts";
+import { JAVA_17 } from "../../test/jdk.ts";
 import { CLI, type CommandResult } from "../../test/process/commands.ts";
 import type { LocalCluster } from "../../test/process/local_cluster.ts";
 import { S3Proxy } from "../../test/process/s3_proxy.ts";
@@ -42,7 +44,7 @@ export function javaClient(
   const flags = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", `-D${WRITE_TYPE}`];
   // As on another host than the workers'.
   flags.push("-Dalluxio.user.short.circuit.enabled=false");
-  const jvm = spawn("java", [...flags, ...options, "-cp", classpath, "bench/gap/Probe.java"], {
+  const jvm = spawn(JAVA_17, [...flags, ...options, "-cp", classpath, "bench/gap/Probe.java"], {
     stdio: ["pipe", "pipe", "ignore"],
   });
   const answers = createInterface({ input: jvm.stdout })[Symbol.asyncIterator]();

@@ -2,24 +2,15 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
-import { delimiter, join, resolve } from "node:path";
+import { join } from "node:path";
 import { filesOf } from "./suites.mjs";
 
 const LOGS = ".ci-output/logs";
 /** A suite that has not ended by then hangs. `timeout` ends its whole process group. */
 const TIMEOUT = ["--kill-after=10", "40m"];
 
-/** Where `.ci/run` installs that version of Node. */
-const folderOfNode = (major) =>
-  resolve(process.env.ROCKPOOL_CACHE ?? ".cache", `npm-node${major}/node_modules/node/bin`);
-
 const commandOf = (suite) =>
   suite.command?.split(" ") ?? ["node", "scripts/process_tests.mjs", ...filesOf(suite)];
-
-function environmentOf({ env, node }) {
-  const PATH = node ? folderOfNode(node) + delimiter + process.env.PATH : process.env.PATH;
-  return { ...process.env, ...env, PATH };
-}
 
 export async function runSuite(suite) {
   mkdirSync(LOGS, { recursive: true });
@@ -27,7 +18,7 @@ export async function runSuite(suite) {
   const file = openSync(log, "w");
   const begunMs = performance.now();
   const child = spawn("timeout", [...TIMEOUT, ...commandOf(suite)], {
-    env: environmentOf(suite),
+    env: { ...process.env, ...suite.env },
     stdio: ["ignore", file, file],
   });
   closeSync(file);

@@ -6,7 +6,6 @@
  *     command      runs instead of the files
  *     watches      prefixes of the paths that it tests in particular, besides its files
  *     env          further variables
- *     node         the major version of Node on which it runs, with all processes that it starts
  *     isAlone      no other suite runs beside it
  */
 import { testsBelow } from "../test_files.mjs";
@@ -39,7 +38,6 @@ export const CORE = [
     name: "system-simulator",
     seconds: 540,
     command: "node scripts/sim_system.mjs",
-    node: 24,
   },
   { name: "raft-seeds", seconds: 45, command: "node scripts/sim.mjs --seeds 10" },
   { name: "processes", seconds: 820, files: ["test/process/"] },
@@ -61,25 +59,11 @@ export const CORE = [
   { name: "java-client", seconds: 340, files: ["test/interop/"] },
   { name: "write-counts", seconds: 110, files: ["test/services/write_counts"] },
   { name: "durable-writes", seconds: 120, files: ["test/services/durable_writes"] },
-  // These depend most on the internals of Node.
-  ...[22, 24, 26].map((node) => ({
-    name: `bytes-on-node-${node}`,
-    seconds: 30,
-    node,
-    command: processTests("process/byte_paths process/thread_connections"),
-  })),
   {
     name: "bytes-on-public-apis",
     seconds: 30,
     env: { ROCKPOOL_NODE_INTERNALS: "false" },
     command: processTests("process/byte_paths"),
-  },
-  {
-    name: "node-24",
-    seconds: 60,
-    node: 24,
-    command:
-      "node scripts/unit.mjs src/network/h2 src/network/tls src/base/kernels src/consensus/journal/codec src/data_plane src/base/world/node_probes",
   },
 ];
 
@@ -97,13 +81,6 @@ export const ROTATION = [
     files: ["test/process/package", "test/long/git_url"],
     watches: PACKAGE,
   },
-  ...[22, 26].map((node) => ({
-    name: `node-${node}`,
-    seconds: 150,
-    node,
-    command: "scripts/ci/fresh_build.sh",
-    watches: PACKAGE,
-  })),
   {
     name: "two-cores",
     seconds: 240,
@@ -321,7 +298,6 @@ export const ROTATION = [
     name: "fuzzers",
     seconds: 120,
     command: "node scripts/fuzz.mjs --executions 400000",
-    node: 24,
     watches: [
       ...below(
         "src",
@@ -334,7 +310,6 @@ export const ROTATION = [
     name: "raft-simulator",
     seconds: 150,
     command: "node scripts/sim.mjs --seeds 80",
-    node: 24,
     watches: JOURNAL,
   },
   {
@@ -347,7 +322,6 @@ export const ROTATION = [
     name: "chaos",
     seconds: 150,
     command: "node scripts/chaos.mjs --minutes 1",
-    node: 24,
     watches: [...JOURNAL, "test/chaos/"],
   },
   {

@@ -89,7 +89,7 @@ export class Arena {
   #findRun(count: number): number {
     // `as number`: all indexes are within the tables.
     let start = this.#control[FIRST_FREE] as number;
-    for (let unit = start; unit < this.#layout.unitCount; ) {
+    for (let unit = start; unit < this.#layout.unitCount;) {
       const owner = (this.#starts[unit] as number) - 1;
       if (owner >= 0) start = unit = owner + (this.#lengths[owner] as number);
       else if (++unit - start === count) return start;
@@ -132,7 +132,7 @@ export class Arena {
 
   /** Passes free, resident memory from a unit on to `discard`, which may zero it. */
   discardAbove(mark: number, bytesMax: number, discard: (bytes: Uint8Array) => void): void {
-    for (let start = mark, leftCount = bytesMax / UNIT_BYTES; leftCount > 0; ) {
+    for (let start = mark, leftCount = bytesMax / UNIT_BYTES; leftCount > 0;) {
       start = this.#starts.indexOf(RESIDENT, start);
       if (start < 0) return;
       this.#lock();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../base/common/invariant.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
 import { DataPlane } from "./data_plane.ts";
@@ -12,9 +12,9 @@ const { pool, kernel } = DataPlane.open({
   poisons: true,
 });
 
-test("bytes stay as they are until their last reference is released, and all memory returns", () => {
+test("bytes stay as they are until their last reference is released, and all memory returns", async () => {
   const step = fc.tuple(fc.constantFrom("allocate", "slice", "release"), fc.nat(CHUNK_BYTES / 2));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const held: { readonly payload: Payload; readonly byte: number }[] = [];
       for (const [byte, [kind, number]] of steps.entries()) {

@@ -96,7 +96,7 @@ export class DataThread {
       worker.unref();
       onFailure(new Error(`Data thread ${memory.region} ${what}`, { cause }));
     };
-    worker.on("error", (error) => fail(`has failed: ${error.message}`, error));
+    worker.on("error", (error: Error) => fail(`has failed: ${error.message}`, error));
     worker.on("exit", () => fail("has ended"));
     serveDials(thread.host(DIALS, null));
     const onHang = () => fail(`has hung for ${(MISSED_CHECKS_MAX * checkMs) / 1000} s`);

@@ -28,7 +28,7 @@ export function serveOnThreads(
   options: Options,
 ): Pick<TlsAcceptor, "close"> {
   // Their types differ by event.
-  const listeners = server.listeners("connection") as ((socket: ThreadSocket) => void)[];
+  const listeners = server.listeners("connection") as unknown as ((socket: ThreadSocket) => void)[];
   const connected: Events["connected"] = (endpoint, remoteAddress, trust) => {
     const socket = withTrust(new ThreadSocket(endpoint, remoteAddress), trust);
     for (const listener of listeners) listener.call(server, socket);

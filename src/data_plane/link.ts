@@ -8,7 +8,7 @@
  * thread, which frames and stores them. An ArrayBuffer moves: its sender may not use it again.
  * @module
  */
-import type { MessagePort } from "node:worker_threads";
+import type { Transferable } from "node:worker_threads";
 import { type ErrorReason, RockpoolError, type StatusName } from "../base/common/errors.ts";
 import { copyOf } from "../base/kernels/copy_bytes.ts";
 import type { BufferPool, PayloadTicket } from "./buffer_pool.ts";
@@ -17,7 +17,8 @@ import { Payload, releaseAll } from "./payload.ts";
 /** Short bytes are cloned faster as a string. */
 const TEXT_BYTES_MAX = 2048;
 
-type Port = Pick<MessagePort, "postMessage"> & {
+type Port = {
+  postMessage(calls: Call[], transfer: Transferable[]): void;
   on(event: "message", listener: (calls: Call[]) => void): unknown;
 };
 type Call = [endpoint: number, method: string, ...values: unknown[]];

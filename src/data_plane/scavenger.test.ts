@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { loadLibc } from "../base/world/libc.ts";
 import { DataPlane } from "./data_plane.ts";
 import type { Payload } from "./payload.ts";
@@ -43,7 +43,7 @@ test("the memory of a peak is returned, and that of a lasting load is kept", { s
 for (const flavour of ["js", "wasm"] as const)
   test(`buffers keep their bytes while their neighbours are returned (${flavour})`, { skip }, () =>
     fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(fc.nat(MiB / 8), fc.boolean())), async (steps) => {
+      fc.property(fc.array(fc.tuple(fc.nat(MiB / 8), fc.boolean())), async (steps) => {
         const { pool, pass } = await scavengedPool(flavour);
         const all = steps.map(([lengthBytes]) => pool.allocate(lengthBytes));
         for (const { bytes } of all) bytes.fill(1);

@@ -98,7 +98,8 @@ class ProxyPool extends Agent {
     try {
       const dialer = new Dialer<string>(urlOf(this.#proxy), dialing);
       let status = 200;
-      request.once("proxyConnect", ({ statusCode }) => (status = statusCode));
+      if (options.secureEndpoint)
+        request.once("proxyConnect", ({ statusCode }) => (status = statusCode));
       const socket = await dialer.connect(request, options);
       if (status === 200) return socket;
       // The library's last listener would replay the refusal as the store's answer.

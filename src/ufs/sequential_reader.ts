@@ -97,7 +97,7 @@ export class SequentialReader implements UfsReader {
     const grownBytes = follows ? Math.min(WINDOW_MAX_BYTES, this.#windowBytes * WINDOW_GROWTH) : 0;
     const endBytes = Math.min(lengthBytes, positionBytes + Math.max(wanted, grownBytes));
     let at = 0;
-    for (let attempt = 0; at < wanted; )
+    for (let attempt = 0; at < wanted;)
       try {
         const stream = await this.#streamAt(positionBytes + at, endBytes, signal);
         signal?.throwIfAborted();
@@ -169,7 +169,7 @@ export async function copyToFile(
     const file = await open(localPath, "wx");
     try {
       const piece = Buffer.allocUnsafe(PIECE_BYTES);
-      for (let at = 0; at < lengthBytes; ) {
+      for (let at = 0; at < lengthBytes;) {
         const count = await reader.read(piece, at);
         await file.writeFile(piece.subarray(0, count));
         at += count;

@@ -3,6 +3,7 @@
  * between it and Rockpool.
  * @module
  */
+
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, openSync } from "node:fs";
@@ -12,6 +13,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { fetchJars } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 
 const run = promisify(execFile);
 const LOG4J = `log4j.rootLogger=INFO,A
@@ -124,7 +126,7 @@ export class AlluxioServer {
     await mkdir(rootUfs, { recursive: true });
     await writeFile(join(folder, "conf/log4j.properties"), LOG4J);
     await Promise.all(
-      formatted.map((kind) => run("java", [...this.words("alluxio.cli.Format"), kind])),
+      formatted.map((kind) => run(JAVA_17, [...this.words("alluxio.cli.Format"), kind])),
     );
     const init = backup === null ? {} : { "alluxio.master.journal.init.from.backup": backup };
     await this.#start("alluxio.master.AlluxioMaster", ports[0] ?? 0, init);
@@ -133,7 +135,7 @@ export class AlluxioServer {
 
   async #start(main: string, port: number, properties: Readonly<Record<string, string>>) {
     const log = openSync(join(this.#options.folder, `${main}.log`), "a");
-    const child = spawn("java", this.words(main, properties), { stdio: ["ignore", log, log] });
+    const child = spawn(JAVA_17, this.words(main, properties), { stdio: ["ignore", log, log] });
     this.#running.push(child);
     while (!(await answers(port))) {
       if (child.exitCode !== null) throw new Error(`${main} ended:\n${await this.log(main)}`);

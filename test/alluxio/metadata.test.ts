@@ -4,6 +4,7 @@
  * after each move, also of files that only the folders of the worker have.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
@@ -12,11 +13,12 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { isRunnable } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { freePorts } from "../services/ports.ts";
 import { AlluxioServer } from "./alluxio_server.ts";
 import { Installation } from "./installation.ts";
 
-const missing = ["java", "mvn"].find((command) => !isRunnable(command, "-version"));
+const missing = [JAVA_17, "mvn"].find((command) => !isRunnable(command, "-version"));
 const why = missing === undefined ? false : `MOVES OF METADATA NOT TESTED: there is no ${missing}`;
 if (why !== false && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1") throw new Error(why);
 
@@ -55,7 +57,7 @@ describe("a move of a real Alluxio", { skip: why }, () => {
 
   /** Runs steps of Tree.java. @returns the lines of its last listing */
   async function tree(...steps: readonly string[]): Promise<string[]> {
-    const { stdout } = await run("java", [...alluxio.words(TREE), ...steps]);
+    const { stdout } = await run(JAVA_17, [...alluxio.words(TREE), ...steps]);
     const lines = stdout.split("\n").filter((line) => /^(\/|mount )/.test(line));
     // Whoever has the file persists it when its turn comes.
     return lines.map((line) => (/^\/later/.test(line) ? line.replace(/ state=\w+/, "") : line));

@@ -3,6 +3,7 @@
  * unmodified.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -18,10 +19,11 @@ import { promisify } from "node:util";
 import { ServiceType, ServiceVersionClientService } from "../../src/network/proto/gen/version.ts";
 import { openChannel } from "../../src/network/rpc/channel.ts";
 import { fetchJars, isRunnable } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { freePorts } from "../services/ports.ts";
 
-const missing = ["java", "mvn"].find((command) => !isRunnable(command, "-version"));
+const missing = [JAVA_17, "mvn"].find((command) => !isRunnable(command, "-version"));
 const why =
   missing === undefined ? false : `ALLUXIO'S PROCESSES NOT TESTED: there is no ${missing}`;
 if (why !== false && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1") throw new Error(why);
@@ -109,7 +111,7 @@ describe("Alluxio's own processes", { skip: why }, () => {
 
   /** Starts a process, and waits until something holds that shows that it serves. */
   async function start(command: readonly string[], isUp: () => Promise<boolean> | boolean) {
-    const child = spawn("java", command, { stdio: ["ignore", "ignore", "inherit"] });
+    const child = spawn(JAVA_17, command, { stdio: ["ignore", "ignore", "inherit"] });
     running.push(child);
     while (!(await isUp())) {
       assert.equal(child.exitCode, null, "the process ended");
@@ -222,7 +224,7 @@ describe("Alluxio's own processes", { skip: why }, () => {
     const shell = words("alluxio.cli.fs.FileSystemShell", properties);
     const run = promisify(execFile);
     const command = ["distributedCp", "--overwrite", "false", "/from", "/to"];
-    const said = await run("java", [...shell, ...command], { cwd: folder });
+    const said = await run(JAVA_17, [...shell, ...command], { cwd: folder });
     assert.equal(String((await cluster.cli("fs", "cat", "/to/g")).stdout), "kept");
     const got = await cluster.cli("fs", "copyToLocal", "/to/f", copy);
     assert.equal(got.exit, 0, said.stdout + got.stderr);
@@ -230,7 +232,7 @@ describe("Alluxio's own processes", { skip: why }, () => {
     await writeFile(kept, "");
     assert.equal((await cluster.cli("fs", "copyFromLocal", kept, "/from/empty")).exit, 0);
     assert.equal((await cluster.cli("fs", "copyFromLocal", source, "/to/empty")).exit, 0);
-    const again = await run("java", [...shell, "distributedCp", "/from", "/to"], { cwd: folder });
+    const again = await run(JAVA_17, [...shell, "distributedCp", "/from", "/to"], { cwd: folder });
     assert.match(again.stdout, /failed file count is 0/);
     for (const [name, wanted] of Object.entries({ f: bytes, g: bytes, empty: Buffer.alloc(0) })) {
       const stored = join(cluster.dir, "underFSStorage/to", name);

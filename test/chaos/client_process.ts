@@ -51,4 +51,4 @@ await Promise.all(workloads.map((workload) => workload.run()));
 clearInterval(timer);
 report();
 history.close();
-if (process.connected) process.disconnect();
+if (process.connected) process.disconnect?.();

@@ -100,7 +100,7 @@ export class HistoryWriter {
   flush(): void {
     const bytes = Buffer.from(this.#text);
     this.#text = "";
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.#descriptor, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(this.#descriptor, bytes, at);
   }
 
   close(): void {

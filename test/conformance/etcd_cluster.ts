@@ -324,7 +324,7 @@ export class EtcdCluster {
   }
 
   stabilize(nodes: readonly EtcdNode[]): void {
-    for (let isQuiet = false; !isQuiet; ) {
+    for (let isQuiet = false; !isQuiet;) {
       isQuiet = true;
       for (const node of nodes)
         if (node.readies.length > 0) {

@@ -29,7 +29,7 @@ class Digest {
 
   async add(bytes: Uint8Array): Promise<void> {
     this.bytes += bytes.length;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const some = bytes.subarray(at, at + this.#piece.length - this.#filled);
       this.#piece.set(some, this.#filled);
       this.#filled += some.length;

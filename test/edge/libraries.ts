@@ -10,10 +10,10 @@ import { cachedFolder } from "../tool_cache.ts";
 
 const VERSIONS = {
   aws4fetch: "1.0.20",
-  hyparquet: "1.35.0",
+  hyparquet: "1.35.6",
   "hyparquet-writer": "0.17.0",
   pmtiles: "4.5.0",
-  zarrita: "0.7.7",
+  zarrita: "0.7.8",
 };
 
 /** @returns the folder that has their `node_modules` */

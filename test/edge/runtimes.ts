@@ -23,11 +23,10 @@ import { librariesFolder } from "./libraries.ts";
 
 export const CHROMIUM = process.env["CHROMIUM_PATH"] ?? "/usr/bin/chromium";
 const VERSIONS = {
-  node: "24.21.0",
-  deno: "2.9.6",
-  bun: "1.4.5",
-  workerd: "1.20261117.1",
-  miniflare: "4.20260730.0",
+  deno: "2.9.10",
+  bun: "1.5.0",
+  workerd: "1.20270101.1",
+  miniflare: "5.20261225.1",
 };
 const COMPATIBILITY_DATE = "2026-04-01";
 const START_MS = 30_000;
@@ -48,7 +47,6 @@ function packages(): Readonly<Record<string, string>> | null {
   const deno = arch === "x64" ? "x64" : "arm64";
   const bun = arch === "x64" ? "x64-baseline" : "aarch64";
   return {
-    [`node-linux-${arch}`]: VERSIONS.node,
     [`@deno/linux-${deno}-glibc`]: VERSIONS.deno,
     [`@oven/bun-linux-${bun}`]: VERSIONS.bun,
     [`@cloudflare/workerd-linux-${long}`]: VERSIONS.workerd,
@@ -78,9 +76,8 @@ function programs(): Readonly<Record<string, string>> {
   if (folder === null) return {};
   const of = (path: string) => join(folder, "node_modules", path);
   const names = Object.keys(packages() ?? {});
-  const [node = "", deno = "", bun = "", workerd = "", miniflare = ""] = names;
+  const [deno = "", bun = "", workerd = "", miniflare = ""] = names;
   return {
-    node: of(`${node}/bin/node`),
     deno: of(`${deno}/deno`),
     bun: of(`${bun}/bin/bun`),
     workerd: of(`${workerd}/bin/workerd`),
@@ -341,7 +338,7 @@ export async function startWorker(
   return { port: server.port, close: () => server.close() };
 }
 
-const ALL = ["node20", "node24", "deno", "bun", "workerd", "miniflare", "chromium"] as const;
+const ALL = ["node", "deno", "bun", "workerd", "miniflare", "chromium"] as const;
 export type RuntimeName = (typeof ALL)[number];
 /** ROCKPOOL_EDGE_RUNTIMES selects some of them, separated by commas. */
 export const RUNTIMES = ALL.filter((name) =>
@@ -350,10 +347,10 @@ export const RUNTIMES = ALL.filter((name) =>
 
 /** Why a runtime is missing; false when it is available. For a test's `skip`. */
 export function missingRuntime(name: RuntimeName): string | false {
-  const { node = "", deno = "", bun = "", workerd = "", miniflare = "" } = programs();
+  const { deno = "", bun = "", workerd = "", miniflare = "" } = programs();
   const path = {
-    ...{ node20: process.execPath, node24: node, chromium: CHROMIUM },
-    ...{ deno, bun, workerd, miniflare: miniflare === "" ? "" : node },
+    ...{ node: process.execPath, chromium: CHROMIUM },
+    ...{ deno, bun, workerd, miniflare },
   }[name];
   if (path !== "" && existsSync(path)) return false;
   const text = `!!! SKIPPED: ${name} is not to be had here !!!`;
@@ -370,12 +367,10 @@ export async function openRuntime(name: RuntimeName, folder: string): Promise<Ru
 
 /** @param folder a prepared folder; several runtimes may share it */
 export async function startRuntime(name: RuntimeName, folder: string): Promise<Runtime> {
-  const { node = "", deno = "", bun = "", workerd = "", miniflare = "" } = programs();
+  const { deno = "", bun = "", workerd = "", miniflare = "" } = programs();
   switch (name) {
-    case "node20":
+    case "node":
       return new LineRuntime(name, process.execPath, [], folder);
-    case "node24":
-      return new LineRuntime(name, node, [], folder);
     case "deno": {
       const words = [
         "run",
@@ -398,7 +393,7 @@ export async function startRuntime(name: RuntimeName, folder: string): Promise<R
     case "miniflare":
       return ServerRuntime.start(
         name,
-        [node, "miniflare.mjs", miniflare],
+        [process.execPath, "miniflare.mjs", miniflare],
         folder,
         (line) => /^READY (\d+)/.exec(line)?.[1],
       );

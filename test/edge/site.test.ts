@@ -19,7 +19,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { crc32c } from "@node-rs/crc32";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { isRunnable } from "../interop/java_client.ts";
 import { type EdgeClient, edgePackage } from "../process/edge_package.ts";
@@ -142,7 +142,7 @@ test("seeded requests get the answers of nginx", { skip: !NGINX && "needs nginx"
   ];
   for (const size of SIZES)
     await fc.assert(
-      fc.asyncProperty(requests(size), async ({ method, headers }) => {
+      fc.property(requests(size), async ({ method, headers }) => {
         const expected = await outcome(nginx, `${size}`, method, headers);
         for (const server of ours)
           assert.deepEqual(await outcome(server, `${size}`, method, headers), expected);

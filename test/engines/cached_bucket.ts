@@ -3,10 +3,12 @@
  * API with the settings of `client setup`.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { userInfo } from "node:os";
 import { resolve } from "node:path";
 import { fetchJars } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { canRunMinio, mountOptionsFor, startMinio } from "../services/minio_server.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../services/s3_servers.ts";
@@ -71,7 +73,7 @@ export async function startCalls({ cluster, minio }: CachedBucket) {
   const classes = compiled(SOURCES, `${fetchJars(`${SOURCES}/pom.xml`, "s3a")}/*`);
   const tuning = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
   const jobs = new Jobs(
-    "java",
+    JAVA_17,
     [...tuning, ...options, "-cp", `${SOURCES}/site:${jar}:${classes}`, "Calls"],
     { cwd: cluster.dir, env: { ...process.env, AWS_EC2_METADATA_DISABLED: "true" } },
   );

@@ -3,18 +3,20 @@
  * a process that runs jobs.
  * @module
  */
+
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { digestOf, isRunnable } from "../interop/java_client.ts";
+import { FOR_JAVA_17 } from "../jdk.ts";
 import { cachedFolder } from "../tool_cache.ts";
 
 const CLIENT_POM = resolve("hadoop/client/pom.xml");
 /** Our classes that the jar contains. */
 const OWN_CLASSES = resolve("hadoop/src/main/java/rockpool");
 const CLIENT_JAR = "alluxio-2.9.4-client.jar";
-/** JVM flags that Alluxio's client and the engines need on JDK 17. */
+/** JVM flags that Alluxio's client and the engines need. */
 export const OPEN_MODULES = [
   ...["lang", "lang.reflect", "io", "net", "nio", "text", "time"],
   ...["util", "util.concurrent", "util.concurrent.atomic", "util.regex"],
@@ -85,7 +87,7 @@ export function compiled(folder: string, classpath: string): string {
     .filter((name) => name.endsWith(".java"))
     .map((name) => join(folder, name));
   const classes = cached(`classes-${digestOf(sources)}`, (partial) =>
-    install("javac", ["-nowarn", "-d", partial, "-cp", classpath, ...sources]),
+    install("javac", [...FOR_JAVA_17, "-nowarn", "-d", partial, "-cp", classpath, ...sources]),
   );
   return `${classes}:${classpath}`;
 }

@@ -61,7 +61,7 @@ describe("Hadoop with Rockpool's jar", { skip: !isReady }, () => {
     const { jar, options, hadoop } = await jvmSetup(cluster);
     const java = javaToolchain();
     assert.equal(java.kind, "ready");
-    const classpath = `${jar}:${fetchJars("test/engines/tables/pom.xml", "tables")}/*:${java.classpath}`;
+    const classpath = `${jar}:${fetchJars("test/engines/hadoop/pom.xml", "hadoop-aws")}/*:${java.classpath}`;
     shell = new HadoopShell(classpath, [
       ...options,
       ...NO_TIMEOUTS,

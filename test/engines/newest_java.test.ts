@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { fetchJars } from "../interop/java_client.ts";
@@ -14,11 +14,7 @@ import { ACCESS_KEY, SECRET_KEY } from "../services/s3_servers.ts";
 import { canRun } from "./engine.ts";
 import { jvmSetup, s3aSettings } from "./setup.ts";
 
-const JVMS = "/usr/lib/jvm";
-const java = existsSync(JVMS) && readdirSync(JVMS).find((name) => /\b25\b/.test(name));
-const skip = java
-  ? !(canRun("JAVA 25", { mvn: "-version" }) && canRunMinio())
-  : `${JVMS} has no Java 25`;
+const skip = !(canRun("JAVA 25", { java: "-version", mvn: "-version" }) && canRunMinio());
 
 test("Hadoop reads through both schemes on Java 25", { skip }, async (t) => {
   const minio = await startMinio("lake");
@@ -32,7 +28,7 @@ test("Hadoop reads through both schemes on Java 25", { skip }, async (t) => {
   const settings = { ...hadoop, ...s3aSettings(minio.endpoint, ACCESS_KEY, SECRET_KEY) };
   writeFileSync(`${cluster.dir}/core-site.xml`, "<configuration/>");
   const hadoopJars = fetchJars("test/engines/newest_java/pom.xml", "newest-java");
-  const { stdout } = await promisify(execFile)(`${JVMS}/${java}/bin/java`, [
+  const { stdout } = await promisify(execFile)("java", [
     ...["-cp", `${jar}:${cluster.dir}:${hadoopJars}/*`],
     ...options,
     "org.apache.hadoop.fs.FsShell",

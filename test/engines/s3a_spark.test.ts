@@ -6,12 +6,11 @@ import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { fetchJars } from "../interop/java_client.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../services/s3_servers.ts";
 import { type CachedBucket, canRunS3a, startCachedBucket } from "./cached_bucket.ts";
 import type { Jobs } from "./engine.ts";
 import { s3aSettings, sparkSetup } from "./setup.ts";
-import { canRunSpark, startSpark } from "./spark.ts";
+import { canRunSpark, s3aForSpark, startSpark } from "./spark.ts";
 
 const TABLE = "s3a://lake/data/table";
 
@@ -26,7 +25,7 @@ describe("Spark on a cached bucket", { skip: !(canRunSpark() && canRunS3a()) }, 
     const settings = {
       ...printed,
       ...s3aSettings(bucket.minio.endpoint, ACCESS_KEY, SECRET_KEY, "spark.hadoop."),
-      [path]: `${printed[path]}:${fetchJars("test/engines/tables/pom.xml", "tables")}/*`,
+      [path]: `${printed[path]}:${s3aForSpark()}`,
       "spark.master": "local[1]", // retries no task
       "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
       "spark.sql.files.maxPartitionBytes": "16m", // four files a task

@@ -11,7 +11,7 @@ import { S3Proxy } from "../process/s3_proxy.ts";
 import { canRunMinio, type Minio, mountOptionsFor, startMinio } from "../services/minio_server.ts";
 import { ACCESS_KEY, SECRET_KEY } from "../services/s3_servers.ts";
 import { s3aSettings, sparkSetup } from "./setup.ts";
-import { canRunSpark, startSpark } from "./spark.ts";
+import { canRunSpark, SPARK_FOR_TABLES, startSpark } from "./spark.ts";
 
 type Sql = (statement: string) => Promise<unknown>;
 
@@ -43,6 +43,7 @@ describe("existing tables", { skip: !(canRunSpark() && canRunMinio()) }, () => {
     const spark = startSpark(
       { ...SESSION, ...direct, ...settings, [path]: jars.flat().join(":") },
       cluster.dir,
+      SPARK_FOR_TABLES,
     );
     await work((statement) => spark.run("sql", { statement })).finally(() => spark.close());
   }

@@ -75,7 +75,7 @@ function stretchesIn(body: Uint8Array, pieceBytes: number): readonly Stretch[] {
   const reader = new ChecksummedChunkReader();
   const found: Stretch[] = [];
   try {
-    for (let at = 0; at < body.length; ) {
+    for (let at = 0; at < body.length;) {
       const buffer = reader.buffer().subarray(0, pieceBytes);
       const some = body.subarray(at, at + buffer.length);
       buffer.set(some);

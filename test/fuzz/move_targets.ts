@@ -63,7 +63,7 @@ function changes(): Uint8Array[] {
 function backupEntries(): Uint8Array[] {
   const bytes = gunzipSync(readFileSync("test/fixtures/alluxio-backup-2.9.gz"));
   const found: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const low = bytes[at++] ?? 0;
     const length = low < 0x80 ? low : (low & 0x7f) + (bytes[at++] ?? 0) * 128;
     found.push(new Uint8Array(bytes.subarray(at, at + length)));

@@ -125,7 +125,7 @@ export function mutate(random: Random, bytes: Uint8Array, other: Uint8Array): Ui
 export function shrink(bytes: Uint8Array, fails: (bytes: Uint8Array) => boolean): Uint8Array {
   let smallest = bytes;
   for (let piece = Math.ceil(smallest.length / 2); piece >= 1; piece = Math.floor(piece / 2))
-    for (let at = 0; at < smallest.length; ) {
+    for (let at = 0; at < smallest.length;) {
       const shorter = spliced(
         smallest,
         at,

@@ -46,7 +46,7 @@ const commands: FuzzTarget = {
   seeds() {
     const bytes = readFileSync("test/fixtures/commands-v1.bin");
     const found: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = bytes.readUInt32LE(at);
       found.push(new Uint8Array(bytes.subarray(at + 4, at + 4 + length)));
       at += 4 + length;

@@ -4,12 +4,14 @@
  * paths. Where it refuses a form that our own client takes, that is written down here too.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { FOR_JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HadoopShell, javaToolchain } from "./java_client.ts";
 
@@ -177,7 +179,7 @@ describe("addresses of the Java client", { skip: java.kind === "missing" }, () =
     assert.ok(java.kind === "ready");
     const source = "hadoop/src/main/java/alluxio/hadoop/FaultTolerantFileSystem.java";
     const javac = ["-nowarn", "-d", folder, "-cp", java.classpath, source];
-    execFileSync("javac", javac, { stdio: "inherit" });
+    execFileSync("javac", [...FOR_JAVA_17, ...javac], { stdio: "inherit" });
     const given = new HadoopShell(`${folder}:${java.classpath}`);
     try {
       await given.configure({

@@ -3,10 +3,12 @@
  * enum values, methods and their streams.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { before, describe, test } from "node:test";
 import protobuf from "protobufjs";
+import { JAVA_17 } from "../jdk.ts";
 import { javaToolchain } from "./java_client.ts";
 
 const java = javaToolchain();
@@ -208,7 +210,7 @@ describe("our .proto files", { skip: java.kind === "missing" }, () => {
   before(() => {
     assert.ok(java.kind === "ready");
     const program = "test/interop/java/Descriptors.java";
-    const output = execFileSync("java", ["-cp", java.classpath, program], {
+    const output = execFileSync(JAVA_17, ["-cp", java.classpath, program], {
       encoding: "utf8",
       maxBuffer: 1e8,
     });

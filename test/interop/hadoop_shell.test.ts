@@ -48,7 +48,7 @@ async function makeLarge(path: string): Promise<void> {
   const out = createWriteStream(path);
   const chunk = Buffer.alloc(1_000_003);
   for (let i = 0; i < chunk.length; i++) chunk[i] = (i * 31 + (i >> 8)) & 0xff;
-  for (let written = 0; written < LARGE_BYTES; ) {
+  for (let written = 0; written < LARGE_BYTES;) {
     const part = chunk.subarray(0, Math.min(chunk.length, LARGE_BYTES - written));
     written += part.length;
     if (!out.write(part)) await once(out, "drain");

@@ -3,11 +3,13 @@
  * compiles our drivers, and one JVM runs many commands.
  * @module
  */
+
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
+import { FOR_JAVA_17, JAVA_17 } from "../jdk.ts";
 import type { Acknowledged } from "../process/gaps.ts";
 import { cachedFolder } from "../tool_cache.ts";
 
@@ -48,9 +50,13 @@ function compileDrivers(jars: string): string {
     .filter((name) => /^(Interop|ShellServer|Calls|Clients|Writer|Acls|Mounts)\.java$/.test(name))
     .map((name) => join(SOURCES, name));
   return cachedFolder(`interop/classes-${digestOf(sources)}`, (partial) => {
-    execFileSync("javac", ["-nowarn", "-d", partial, "-cp", `${jars}/*`, ...sources], {
-      stdio: "inherit",
-    });
+    execFileSync(
+      "javac",
+      [...FOR_JAVA_17, "-nowarn", "-d", partial, "-cp", `${jars}/*`, ...sources],
+      {
+        stdio: "inherit",
+      },
+    );
     const log4j = [
       "log4j.rootLogger=WARN,A",
       "log4j.appender.A=org.apache.log4j.ConsoleAppender",
@@ -74,12 +80,11 @@ export function isRunnable(command: string, versionFlag: string): boolean {
 /** Prepares the Java drivers. Returns the reason if there is no JDK or Maven. */
 export function javaToolchain(): JavaToolchain {
   for (const [command, flag] of [
-    ["java", "-version"],
+    [JAVA_17, "-version"],
     ["javac", "-version"],
     ["mvn", "-version"],
   ] as const)
-    if (!isRunnable(command, flag))
-      return { kind: "missing", why: `there is no ${command} on the PATH` };
+    if (!isRunnable(command, flag)) return { kind: "missing", why: `${command} is not installed` };
   const jars = fetchJars(join(SOURCES, "pom.xml"), "hadoop-alluxio");
   return { kind: "ready", classpath: `${compileDrivers(jars)}:${jars}/*` };
 }
@@ -99,7 +104,7 @@ export function spawnJava(
   const tuning = options.isLongRunning ? [] : ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
   const flags = [`-Xmx${options.heap}`, ...tuning, "--add-opens=java.base/java.nio=ALL-UNNAMED"];
   flags.push(...(options.definitions ?? []));
-  return spawn("java", [...flags, "-cp", classpath, "Interop", ...args], {
+  return spawn(JAVA_17, [...flags, "-cp", classpath, "Interop", ...args], {
     stdio: ["pipe", "pipe", "inherit"],
   });
 }
@@ -188,7 +193,7 @@ export class AlluxioShells {
     ];
     const jars = fetchJars("bench/anchors/pom.xml", "alluxio-servers");
     const words = ["-cp", `${jars}/*`, ...properties, join(SOURCES, "Programs.java")];
-    this.#jvm = new CommandJvm(spawn("java", words, { stdio: ["pipe", "pipe", "inherit"] }));
+    this.#jvm = new CommandJvm(spawn(JAVA_17, words, { stdio: ["pipe", "pipe", "inherit"] }));
   }
 
   async run(

@@ -2,6 +2,7 @@
  * Write leases with the unmodified Alluxio 2.9.4 client, in a folder and in a bucket.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { FakeS3 } from "../../src/ufs/s3/s3_fixture.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { javaToolchain } from "./java_client.ts";
 
@@ -27,7 +29,7 @@ test("Java writers under leases", { skip: java.kind === "missing" }, async (t) =
     "--add-opens=java.base/java.nio=ALL-UNNAMED",
     `-Dalluxio.master.rpc.addresses=${cluster.masters.join()}`,
   ];
-  const jvm = spawn("java", [...flags, "-cp", java.classpath, "test/interop/java/Leases.java"], {
+  const jvm = spawn(JAVA_17, [...flags, "-cp", java.classpath, "test/interop/java/Leases.java"], {
     stdio: ["pipe", "pipe", "inherit"],
   });
   t.after(async () => {
@@ -39,7 +41,7 @@ test("Java writers under leases", { skip: java.kind === "missing" }, async (t) =
   const lines = createInterface({ input: jvm.stdout })[Symbol.asyncIterator]();
   const ask = async (line: string): Promise<string> => {
     jvm.stdin.write(`${line}\n`);
-    return (await lines.next()).value;
+    return (await lines.next()).value as string;
   };
   const run = async (line: string) => assert.equal(await ask(line), "ok", line);
   const properties = new Map([

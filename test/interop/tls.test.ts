@@ -3,6 +3,7 @@
  * certificates, and logs it in.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { TestCertificates } from "../../src/network/tls/certificate_fixture.ts";
+import { FOR_JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HadoopShell, javaToolchain } from "./java_client.ts";
 
@@ -34,7 +36,7 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
       java.classpath,
       SOURCE,
     ];
-    execFileSync("javac", javac, { stdio: "inherit" });
+    execFileSync("javac", [...FOR_JAVA_17, ...javac], { stdio: "inherit" });
     made = await TestCertificates.make();
     const own = made.folder(await made.issue());
     cluster = await LocalCluster.start({

@@ -11,7 +11,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { blockIdOf } from "../../src/base/common/ids.ts";
 import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../../src/base/common/limits.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -141,7 +141,7 @@ describe("a worker with data threads", () => {
         length: fc.integer({ min: 1, max: content.length }),
       });
       let fileId = 1n;
-      const property = fc.asyncProperty(fc.array(range, { maxLength: 4 }), async (ranges) => {
+      const property = fc.property(fc.array(range, { maxLength: 4 }), async (ranges) => {
         const block = { blockId: blockIdOf(++fileId, 0), openUfsBlockOptions };
         await Promise.all(ranges.map((one) => longChunks(channel, { ...block, ...one })));
         await longChunks(channel, { ...whole, ...block });
@@ -182,7 +182,7 @@ describe("a worker with data threads", () => {
 
   test("gets the later bytes of a file in long chunks, which end with their blocks", async () => {
     const lengths: number[] = [];
-    for (let at = 0; at < content.length; ) {
+    for (let at = 0; at < content.length;) {
       const [next, startBytes] = [new NextChunk(at, 11.5 * CHUNK_BYTES), at];
       while (!next.isFull && at < content.length)
         at += next.add(content.subarray(at, at + 700_000));

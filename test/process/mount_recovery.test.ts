@@ -98,7 +98,7 @@ describe("a mount that recovers", { skip }, () => {
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     const run = async (expression: string): Promise<string> => {
       child.stdin.write(`${expression}\n`);
-      return (await lines.next()).value;
+      return (await lines.next()).value as string;
     };
     const isWaiting = () =>
       /request_wait|fuse/.test(readFileSync(`/proc/${child.pid}/wchan`, "utf8"));

@@ -34,7 +34,12 @@ describe("clients that overwrite one path", () => {
     await cluster?.stop();
   });
 
-  async function overwrite(client: FileSystem, path: string, letter: string, type: EffectiveWriteType) {
+  async function overwrite(
+    client: FileSystem,
+    path: string,
+    letter: string,
+    type: EffectiveWriteType,
+  ) {
     const chosen = type === "DEFAULT" ? {} : { writeType: type };
     const out = await client.createFile(path, { isOverwrite: true, ...chosen });
     const ended = finished(out);
@@ -55,7 +60,13 @@ describe("clients that overwrite one path", () => {
     return letter;
   }
 
-  for (const writeType of ["DEFAULT", "MUST_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"] as const)
+  for (const writeType of [
+    "DEFAULT",
+    "MUST_CACHE",
+    "CACHE_THROUGH",
+    "THROUGH",
+    "ASYNC_THROUGH",
+  ] as const)
     test(`${writeType}: the file is one whole version`, async () => {
       const [reader] = clients;
       assert.ok(reader !== undefined);

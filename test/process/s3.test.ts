@@ -169,7 +169,7 @@ describe("the S3 API", () => {
       await client.send(new CreateMultipartUploadCommand({ Bucket, Key }));
     const found: string[] = [];
     let marker: { KeyMarker?: string | undefined; UploadIdMarker?: string | undefined } = {};
-    for (let isTruncated = true; isTruncated; ) {
+    for (let isTruncated = true; isTruncated;) {
       const page = await client.send(
         new ListMultipartUploadsCommand({ Bucket, MaxUploads: 1, ...marker }),
       );

@@ -109,7 +109,7 @@ test("beside a producer in a directory of 10,000, a reader makes one call for 20
   const session = await ann.sessions.open();
   await session.renew();
   const cache = new DirectoryCache({ session: () => session, as: (_, call) => call(ann) });
-  for (let after: string | null = ""; after !== null; )
+  for (let after: string | null = ""; after !== null;)
     after = ((await cache.list(user, path, after)) ?? assert.fail()).nextAfter;
   let calls = 0;
   // Ten new files a second, for a reader of 500 files a second.

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { EventEmitter } from "node:events";
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import { performance } from "node:perf_hooks";
 import type { Readable, Writable } from "node:stream";
@@ -95,7 +96,7 @@ function transportCall(call: RawCall): TransportCall {
     userAgent: call.metadata.get("user-agent")[0]?.toString(),
     trust: trustOf(session.socket),
     presence: () => presenceOf(session),
-    onCancelled: (tell) => call.on("cancelled", tell),
+    onCancelled: (tell) => (call as EventEmitter).on("cancelled", tell),
     isAwaited: () => isAwaited(call),
   };
 }

@@ -3,6 +3,7 @@
  * reads.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -11,6 +12,7 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { crc32 } from "node:zlib";
 import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { ACCESS_KEY, type S3Server, SECRET_KEY } from "./s3_servers.ts";
 
 export const BUCKET = "cold";
@@ -129,7 +131,7 @@ export class Reader {
 
   /** Alluxio's unmodified client, without short circuit. */
   static java(classpath: string, masters: string, prefix: readonly string[] = []): Reader {
-    const [command = "", ...words] = [...prefix, "java"];
+    const [command = "", ...words] = [...prefix, JAVA_17];
     return new Reader(command, [
       ...words,
       `-Dalluxio.master.rpc.addresses=${masters}`,

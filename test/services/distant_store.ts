@@ -44,7 +44,7 @@ export class DistantStore {
 
   /** The counts since the last call, once background fetches have ended or paused. */
   async takeCounts(): Promise<{ requests: number; bytes: number }> {
-    for (let seen = ""; seen !== JSON.stringify(this.#counts); ) {
+    for (let seen = ""; seen !== JSON.stringify(this.#counts);) {
       seen = JSON.stringify(this.#counts);
       await delay(QUIET_MS);
     }
@@ -80,7 +80,7 @@ export class DistantStore {
       noDelay: true,
       onread: { buffer, callback },
     });
-    client.on("data", (piece) => {
+    client.on("data", (piece: Buffer) => {
       if (REQUEST.test(piece.toString("latin1", 0, 8))) {
         this.#counts.requests++;
         dueMs = performance.now() + this.distance.firstByteMs;

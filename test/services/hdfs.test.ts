@@ -304,7 +304,7 @@ describe("HDFS with one name node", { skip }, () => {
     servers.signal("dn", "SIGKILL");
     await servers.restart("dn");
     // The name node may send readers to the data node a moment before it has reported its blocks.
-    for (let at = 1_000_000; at < bytes.length; )
+    for (let at = 1_000_000; at < bytes.length;)
       try {
         at += await reader.read(into.subarray(at, Math.min(bytes.length, at + 3_000_000)), at);
       } catch (error) {

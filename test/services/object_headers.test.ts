@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, test } from "node:test";
 import { type HeadObjectOutput, S3 } from "@aws-sdk/client-s3";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
 import { S3Copier } from "../../src/ufs/s3/s3_copy.ts";
@@ -172,7 +172,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
     });
 
     test(`answers and buckets are those of MinIO, with seed ${SEED}`, async () => {
-      for (const [step, one] of fc.sample(call, { seed: SEED, numRuns: CALLS }).entries()) {
+      for (const [step, one] of (await fc.sample(call, { seed: SEED, numRuns: CALLS })).entries()) {
         const { kind, key: Key, source, lengthBytes } = one;
         // A sync knows an object by its ETag, so each external one has other bytes.
         const Body = Buffer.alloc(lengthBytes + Number(kind === "external"), step);

@@ -15,10 +15,10 @@ import { S3Proxy } from "../process/s3_proxy.ts";
 
 const run = promisify(execFile);
 const PACKAGES = [
-  "boto3==1.45.5",
+  "boto3==1.45.15",
   "alluxiofs==1.1.17",
   "pandas==3.1.2",
-  "pyarrow==26.0.1",
+  "pyarrow==27.0.0",
   "duckdb==2.0.1",
 ];
 const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "services");

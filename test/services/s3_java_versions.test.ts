@@ -2,6 +2,7 @@
  * The oldest and the newest client of Alluxio that Rockpool supports write to a real S3 server.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { fetchJars, isRunnable } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
 
@@ -46,7 +48,7 @@ describe("clients of Alluxio", { skip: why === null ? false : `NOT RUN: ${why}` 
           length,
         })),
       );
-      await promisify(execFile)("java", [
+      await promisify(execFile)(JAVA_17, [
         "-XX:TieredStopAtLevel=1",
         "--add-opens=java.base/java.nio=ALL-UNNAMED",
         "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",

@@ -18,7 +18,7 @@ import { canRunMinio, mountOptionsFor, s3At, serve, startMinio } from "./minio_s
 import { freePorts } from "./ports.ts";
 import { ACCESS_KEY, SECRET_KEY } from "./s3_servers.ts";
 
-const MOTO = "5.2.5";
+const MOTO = "5.2.7";
 const TOKEN = "the-token-that-only-the-store-knows";
 const isReady = canRunMinio() && canRun("SQS", { python3: "--version", pip3: "--version" });
 

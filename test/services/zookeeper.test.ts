@@ -345,7 +345,7 @@ describe("the ZooKeeper client with an ensemble", { skip }, () => {
       outfile: script,
       bundle: true,
       platform: "node",
-      target: "node20",
+      target: "node26",
       format: "esm",
     });
     for (let round = 0; round < ROUNDS; round++) {

@@ -100,7 +100,7 @@ describe("edge clients of masters with ZooKeeper", {
     });
     files = await FileSystem.connect({ masters: cluster.masters });
     await files.writeFile("/big.bin", content, { writeType: "MUST_CACHE" });
-    runtime = await openRuntime("node20", mkdtempSync(join(folder, "client-")));
+    runtime = await openRuntime("node", mkdtempSync(join(folder, "client-")));
   });
   after(async () => {
     await runtime?.close();

@@ -4,6 +4,7 @@
  * is what the election says.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -20,6 +21,7 @@ import { runCli, type ShellParts } from "../../src/tools/shell/cli.ts";
 import { checksFor, runChecks } from "../../src/tools/shell/hosts/environment_checks.ts";
 import { FakeCluster } from "../fake_cluster.ts";
 import { javaToolchain } from "../interop/java_client.ts";
+import { FOR_JAVA_17, JAVA_17 } from "../jdk.ts";
 import { ZooKeeperServers } from "./zookeeper_servers.ts";
 
 const java = javaToolchain();
@@ -336,10 +338,10 @@ describe("masters are found by ZooKeeper", { skip }, () => {
     const jars = java.classpath;
     // Not in the way of pings: sessions are short here.
     const run = promisify(execFile);
-    await run("javac", ["-nowarn", "-d", classes, "-cp", jars, driver]);
+    await run("javac", [...FOR_JAVA_17, "-nowarn", "-d", classes, "-cp", jars, driver]);
     const ask = async (more: Readonly<Record<string, string>> = {}) => {
       const words = Object.entries(settings(more)).map(([key, value]) => `${key}=${value}`);
-      const { stdout } = await run("java", [
+      const { stdout } = await run(JAVA_17, [
         "-XX:TieredStopAtLevel=1",
         "-cp",
         `${classes}:${jars}`,

@@ -389,7 +389,7 @@ class ProcessDisk implements JournalFileSystem {
   /** Writes only some sectors of an unfinished write. */
   #tear(file: DiskFile, bytes: Uint8Array, at: number): void {
     const { random } = this.#disk;
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const end = Math.min(bytes.length, from + SECTOR_BYTES - ((at + from) % SECTOR_BYTES));
       if (random.chance(0.5) && (at + from < file.current.length || !this.#disk.faults.isFull))
         file.write(bytes.subarray(from, end), at + from);

@@ -134,7 +134,7 @@ export class SimNode {
       const { disk, process } = this;
       if (process === null) throw new SimCrash("no process");
       const made = await openDisk(disk, process.journalLane).create(path);
-      for (let at = 0; at < image.length; ) at += await made.write(image.subarray(at), at);
+      for (let at = 0; at < image.length;) at += await made.write(image.subarray(at), at);
       made.close();
     };
     return new SimStore({

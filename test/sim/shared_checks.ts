@@ -101,7 +101,7 @@ export class SharedChecks {
   #mergedMade(name: string, rest: string, bytes: Uint8Array): void {
     const [first = 0, last = 0] = rest.split("-").map((part) => Number.parseInt(part, 16));
     let next = first;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const { object, sizeBytes } = decodeLogObject(bytes.subarray(at), this.#crc32c);
       const known = this.#history.get(next);
       if (known === undefined || !isEqual(known.bytes, bytes.subarray(at, at + sizeBytes))) {

@@ -48,8 +48,7 @@ export async function openFile(
 
 type StoreOptions = { readonly signal?: AbortSignal | null | undefined };
 type StoreRange =
-  | { readonly offset: number; readonly length: number }
-  | { readonly suffixLength: number };
+  { readonly offset: number; readonly length: number } | { readonly suffixLength: number };
 
 /** An `AsyncReadable` of zarrita. A key that does not exist gives undefined. */
 export type ZarrStore = {

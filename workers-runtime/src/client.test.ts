@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../src/base/kernels/fallback.ts";
 import { MemoryFiles } from "../../src/front_ends/edge/edge_fixture.ts";
 import { FRAME } from "../../src/front_ends/edge/frame.ts";
@@ -26,8 +26,8 @@ const failsWith = (status: string) => (error: unknown) =>
 
 const isData = (bytes: Uint8Array) => bytes[0] === FRAME.data;
 
-test("crcInTypeScript is the checksum of the kernels, from any seed", () => {
-  fc.assert(
+test("crcInTypeScript is the checksum of the kernels, from any seed", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(), (bytes, seed) => {
       assert.equal(crcInTypeScript(bytes, seed), crc32c(bytes, seed));
     }),

@@ -161,7 +161,7 @@ export class RockpoolClient {
 
   /** The children of a directory, sorted by name. They are fetched while they are read. */
   async *list(path: string, signal?: AbortSignal): AsyncGenerator<EdgeStatus, void, undefined> {
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const page: EdgeListing = await this.call({ op: "list", path, after }, signal);
       yield* page.entries;
       after = page.next;
@@ -475,7 +475,7 @@ function discard({ buffer }: Uint8Array): undefined {
  */
 function* itemsOf({ payload }: Frame): Generator<[number, Uint8Array | EdgeError]> {
   const view = new DataView(payload.buffer, payload.byteOffset);
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const start = at + 12;
     const end = start + view.getUint32(at + 8, true);
     const bytes = payload.subarray(start, end);

@@ -24,7 +24,7 @@ let tables: Int32Array | undefined;
 const makeTables = () =>
   new Int32Array(2048).map((_, at) => {
     let crc = at & 255;
-    for (let bits = (at >> 8) * 8 + 8; bits--; ) crc = (crc >>> 1) ^ (POLYNOMIAL & -(crc & 1));
+    for (let bits = (at >> 8) * 8 + 8; bits--;) crc = (crc >>> 1) ^ (POLYNOMIAL & -(crc & 1));
     return crc;
   });
 

@@ -29,7 +29,7 @@ async function copy(
   const cancel = () => reader.cancel().catch(() => {}); // it may have failed before
   to.closed.catch(cancel);
   try {
-    for (let memory = new Uint8Array(reusedBytes); ; ) {
+    for (let memory = new Uint8Array(reusedBytes); ;) {
       const { done, value } = await reader.read(memory);
       if (done) return;
       await to.write(value);

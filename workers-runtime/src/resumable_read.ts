@@ -58,7 +58,7 @@ export class ResumableRead {
   /** Yields a description of the read first, and then the bytes. */
   async *run(deadline: Deadline): AsyncGenerator<Head | Uint8Array, void, undefined> {
     try {
-      for (let failures = 0; this.#at !== this.#end; )
+      for (let failures = 0; this.#at !== this.#end;)
         try {
           for await (const item of this.#request(failures)) {
             deadline.rest();

@@ -34,7 +34,7 @@ function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel()
   const reader = body.getReader();
   let kept: Memory = new Uint8Array(0);
   const fill: Fill = async (buffer) => {
-    for (let isDone = false; kept.length === 0 && !isDone; ) {
+    for (let isDone = false; kept.length === 0 && !isDone;) {
       const read = await reader.read();
       isDone = read.done;
       kept = read.value ?? kept;

@@ -20,7 +20,7 @@ export async function* framed(reader: ReadableStreamDefaultReader<Uint8Array>, f
   for (let read = await reader.read(); !read.done; read = await reader.read()) {
     if (!(read.value instanceof Uint8Array))
       throw new EdgeError("INVALID_ARGUMENT", "The stream must give Uint8Arrays");
-    for (let rest = read.value; rest.length > 0; ) {
+    for (let rest = read.value; rest.length > 0;) {
       const some = rest.subarray(0, frameBytes - filled);
       frame.set(some, filled);
       filled += some.length;

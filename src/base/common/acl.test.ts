@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type AclEntry,
   type AclEntryType,
@@ -26,8 +26,8 @@ const entry = fc
   })
   .map((one): AclEntry => ({ ...one, subject: one.type.startsWith("NAMED") ? one.subject : "" }));
 
-test("parseAclEntries() gives back what aclEntryText() wrote", () => {
-  fc.assert(
+test("parseAclEntries() gives back what aclEntryText() wrote", async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 1 }), (entries) => {
       assert.deepEqual(parseAclEntries(entries.map(aclEntryText).join(","), SET), entries);
     }),

@@ -14,12 +14,7 @@
 import { RockpoolError } from "./errors.ts";
 
 export type AclEntryType =
-  | "OWNING_USER"
-  | "NAMED_USER"
-  | "OWNING_GROUP"
-  | "NAMED_GROUP"
-  | "MASK"
-  | "OTHER";
+  "OWNING_USER" | "NAMED_USER" | "OWNING_GROUP" | "NAMED_GROUP" | "MASK" | "OTHER";
 
 export type AclEntry = {
   readonly type: AclEntryType;

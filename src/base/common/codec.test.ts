@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter, DecodeError } from "./bytes.ts";
 import {
   bool,
@@ -41,8 +41,8 @@ const value = fc.oneof(
   }),
 );
 
-test("decode() returns what encode() was given", () => {
-  fc.assert(
+test("decode() returns what encode() was given", async () => {
+  await fc.assert(
     fc.property(value, (v) => {
       const back = decode(sample, encode(sample, v));
       assert.deepEqual({ ...back }, { ...v });
@@ -50,8 +50,8 @@ test("decode() returns what encode() was given", () => {
   );
 });
 
-test("decode() of any bytes gives a value or a DecodeError", () => {
-  fc.assert(
+test("decode() of any bytes gives a value or a DecodeError", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (input) => {
       try {
         decode(sample, input);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TransientMap } from "./transient_map.ts";
 
 test("it has the entries and the order of a Map, across its copies", () =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatProperty, parseProperties } from "./properties_file.ts";
 
 const parse = (text: string) => parseProperties(text, "site");
@@ -46,8 +46,8 @@ test("parseProperties() takes a comment off a value and reports its line", () =>
   assert.match(warnings[0]?.text ?? "", /Only needed on master node/);
 });
 
-test("parseProperties() reads back what formatProperty() wrote", () => {
-  fc.assert(
+test("parseProperties() reads back what formatProperty() wrote", async () => {
+  await fc.assert(
     fc.property(fc.string({ minLength: 1 }), fc.string(), (key, text) => {
       const value = text.trim();
       const { properties, warnings } = parse(`${formatProperty(key, value)}\nlast=1`);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c as nativeCrc32c } from "@node-rs/crc32";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DataPlane } from "../../data_plane/data_plane.ts";
 import { ReadResponse, WriteRequest } from "../../network/proto/gen/block_worker.ts";
 import { PAGE_BYTES } from "../common/limits.ts";
@@ -31,7 +31,7 @@ function agreed<T>(bytes: Uint8Array, run: (kernel: BlockKernel, bytes: Uint8Arr
   return result;
 }
 
-test("the CRCs of pages combine to the CRC that a native library computes", () => {
+test("the CRCs of pages combine to the CRC that a native library computes", async () => {
   const property = fc.property(data, fc.nat(), (bytes, seed) => {
     const expected = nativeCrc32c(Buffer.from(bytes), seed);
     assert.equal(
@@ -44,10 +44,10 @@ test("the CRCs of pages combine to the CRC that a native library computes", () =
       expected,
     );
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("a framed chunk is Alluxio's message, and decodes with or without checksums", () => {
+test("a framed chunk is Alluxio's message, and decodes with or without checksums", async () => {
   const property = fc.property(data, tags, fc.boolean(), (bytes, tag, hasCrcs) => {
     const crcs = js.pageCrcs(bytes);
     const head = agreed(bytes, (kernel) =>
@@ -59,10 +59,10 @@ test("a framed chunk is Alluxio's message, and decodes with or without checksums
     const decoded = agreed(message, (kernel, one) => kernel.decodeChunk(one, tag));
     assert.deepEqual(decoded, { dataOffset: head.length, crcs });
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("no chunk with a flipped bit is accepted", () => {
+test("no chunk with a flipped bit is accepted", async () => {
   const property = fc.property(data, tags, fc.oneof(fc.nat(199), fc.nat()), (bytes, tag, bit) => {
     const message = Buffer.concat([js.frameChunk(tag, bytes.length, js.pageCrcs(bytes)), bytes]);
     const at = (bit >> 3) % message.length;
@@ -70,10 +70,10 @@ test("no chunk with a flipped bit is accepted", () => {
     const decoded = agreed(message, (kernel, one) => kernel.decodeChunk(one, tag));
     assert.ok(decoded === null || decoded === "damaged");
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
-test("the twins agree about any short message", () => {
+test("the twins agree about any short message", async () => {
   const bytes = fc.array(fc.constantFrom(0, 1, 2, 3, 4, 9, 0x0a, 0x3e, 0x80, 0xc2, 0xff), {
     maxLength: 14,
   });
@@ -82,10 +82,10 @@ test("the twins agree about any short message", () => {
       kernel.decodeChunk(one, 0x0a),
     );
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
-test("a page table tells which of its entries are intact", () => {
+test("a page table tells which of its entries are intact", async () => {
   const pages = fc.array(fc.tuple(fc.integer(), fc.boolean()), { maxLength: 70, size: "max" });
   const property = fc.property(pages, (entries) => {
     const crcs = Uint32Array.from(entries, ([crc]) => crc);
@@ -98,5 +98,5 @@ test("a page table tells which of its entries are intact", () => {
       if (isThere) assert.equal(found.crcs[page], crcs[page]);
     }
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c as nativeCrc32c } from "@node-rs/crc32";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import crc32cWasm from "../../../dist/kernels/crc32c.wasm";
 import { isRockpoolError } from "../common/errors.ts";
 import { InvariantError } from "../common/invariant.ts";
@@ -62,8 +62,8 @@ for (const kernels of both) {
     assert.equal(kernels.crc32c(rising.toReversed()), 0x113fdb5c);
   });
 
-  test(`${flavour} crc32c() agrees with the native one, wherever the bytes lie`, () => {
-    fc.assert(
+  test(`${flavour} crc32c() agrees with the native one, wherever the bytes lie`, async () => {
+    await fc.assert(
       fc.property(anyLength, fc.nat(63), anyCrc, (length, at, seed) => {
         const bytes = NOISE.subarray(at, at + length);
         const expected = nativeCrc32c(bytes, seed);
@@ -83,8 +83,8 @@ for (const kernels of both) {
     }
   });
 
-  test(`${flavour} crc32c() of pieces, each seeded with the one before, is that of the whole`, () => {
-    fc.assert(
+  test(`${flavour} crc32c() of pieces, each seeded with the one before, is that of the whole`, async () => {
+    await fc.assert(
       fc.property(anyLength, fc.array(fc.nat(LENGTH_MAX), { maxLength: 5 }), (length, cuts) => {
         const ends = [...cuts.map((cut) => Math.min(cut, length)), length].sort((a, b) => a - b);
         let crc = 0;
@@ -104,8 +104,8 @@ for (const kernels of both) {
     assert.deepEqual(kernels.memory.subarray(offset, offset + NOISE.length), NOISE);
   });
 
-  test(`${flavour} crc32c() sees any one flipped bit`, () => {
-    fc.assert(
+  test(`${flavour} crc32c() sees any one flipped bit`, async () => {
+    await fc.assert(
       fc.property(anyLength, fc.nat(), fc.nat(7), (length, at, bit) => {
         fc.pre(length > 0);
         const bytes = NOISE.slice(0, length);

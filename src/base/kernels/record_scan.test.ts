@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c as nativeCrc32c } from "@node-rs/crc32";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Kernels, RECORD_CRC_OFFSET, RECORD_HEADER_BYTES } from "./kernels.ts";
 import { openKernels } from "./load.ts";
 
@@ -47,8 +47,8 @@ const anySegment = fc.array(fc.uint8Array({ maxLength: 2000 }), { maxLength: 30 
 for (const kernels of [wasm, js]) {
   const { flavour } = kernels;
 
-  test(`${flavour} scanRecordsInMemory() finds every record of a whole segment`, () => {
-    fc.assert(
+  test(`${flavour} scanRecordsInMemory() finds every record of a whole segment`, async () => {
+    await fc.assert(
       fc.property(anySegment, ({ bytes, offsets }) => {
         const into = new Uint32Array(offsets.length + 1);
         assert.deepEqual(scan(kernels, bytes, into), {
@@ -61,8 +61,8 @@ for (const kernels of [wasm, js]) {
     );
   });
 
-  test(`${flavour} scanRecordsInMemory() of a segment cut anywhere gives the records before the cut`, () => {
-    fc.assert(
+  test(`${flavour} scanRecordsInMemory() of a segment cut anywhere gives the records before the cut`, async () => {
+    await fc.assert(
       fc.property(anySegment, fc.nat(), ({ bytes, offsets }, cut) => {
         const kept = cut % (bytes.length + 1);
         const ends = [...offsets.slice(1), bytes.length];
@@ -77,8 +77,8 @@ for (const kernels of [wasm, js]) {
     );
   });
 
-  test(`${flavour} scanRecordsInMemory() stops before the record in which a bit flipped`, () => {
-    fc.assert(
+  test(`${flavour} scanRecordsInMemory() stops before the record in which a bit flipped`, async () => {
+    await fc.assert(
       fc.property(anySegment, fc.nat(), fc.nat(7), ({ bytes, offsets }, at, bit) => {
         fc.pre(bytes.length > 0);
         const damaged = Buffer.from(bytes);
@@ -93,13 +93,13 @@ for (const kernels of [wasm, js]) {
     );
   });
 
-  test(`${flavour} scanRecordsInMemory() takes zeros and noise for no record`, () => {
+  test(`${flavour} scanRecordsInMemory() takes zeros and noise for no record`, async () => {
     assert.deepEqual(scan(kernels, new Uint8Array(4096)), {
       validBytes: 0,
       recordCount: 0,
       end: "damaged",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 300 }), (bytes) => {
         assert.equal(scan(kernels, bytes).recordCount, 0);
       }),

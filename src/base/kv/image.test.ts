@@ -16,7 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../common/errors.ts";
 import type { KeyValueReader, KeyValueStore } from "./kv.ts";
 import { type ImageDisk, type ImageFile, nodeImageDisk } from "./lmdb_image.ts";
@@ -194,7 +194,7 @@ for (const [name, create] of Object.entries(implementations)) {
     const store = create();
     const other = create();
     await fc.assert(
-      fc.asyncProperty(fc.array(row, { maxLength: 20 }), async (rows) => {
+      fc.property(fc.array(row, { maxLength: 20 }), async (rows) => {
         store.transact((t) => {
           for (const { key } of store.range(ALL)) t.remove(key);
           for (const { key, value } of rows) t.put(key, value);

@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../common/errors.ts";
 import { poll } from "../world/waiting.ts";
 import type { KeyValueReader, KeyValueStore, RangeOptions } from "./kv.ts";
@@ -111,7 +111,7 @@ test("all stores agree with each other on random transactions and ranges", async
     reverse: fc.boolean(),
   });
   const stores = Object.values(implementations).map((create) => create());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(transaction, { maxLength: 10 }), (transactions) => {
       for (const { changes, isAborted, start, end, limit, reverse } of transactions) {
         const options = { start, end, reverse, ...(limit === null ? {} : { limit }) };

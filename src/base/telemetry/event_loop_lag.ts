@@ -5,7 +5,7 @@
  * samples as delay.
  * @module
  */
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { type Histogram, monitorEventLoopDelay } from "node:perf_hooks";
 import { Gauge, type Registry } from "prom-client";
 
 /** Few wakes, and enough samples for the percentiles of a scrape. */
@@ -14,7 +14,7 @@ const INTERVAL_MS = 100;
 export const NEVER_MS = 2 ** 31 - 1;
 
 /** By the last part of the name. The histogram holds the time between two samples, in ns. */
-const READINGS: Readonly<Record<string, (times: IntervalHistogram) => number>> = {
+const READINGS: Readonly<Record<string, (times: Histogram) => number>> = {
   "": ({ mean }) => delayS(mean),
   _min: ({ min }) => delayS(min),
   _max: ({ max }) => delayS(max),

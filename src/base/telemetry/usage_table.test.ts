@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type UsageEntry, UsageTable } from "./usage_table.ts";
 
 function tableOf(size: number, seed: number) {
@@ -15,7 +15,7 @@ function tableOf(size: number, seed: number) {
 const countOf = (entries: readonly UsageEntry<number>[]) =>
   entries.reduce((sum, { usage }) => sum + usage.operations, 0);
 
-test("rows are bounded, and the total of each operation is exact", () => {
+test("rows are bounded, and the total of each operation is exact", async () => {
   const use = fc.tuple(fc.nat(40), fc.constantFrom("a", "b"), fc.nat(500), fc.nat(1000));
   const property = fc.property(fc.array(use, { size: "large" }), fc.nat(), (uses, seed) => {
     const table = tableOf(4, seed);
@@ -29,7 +29,7 @@ test("rows are bounded, and the total of each operation is exact", () => {
     assert.ok(entries.length <= 2 * 4 + 2);
     assert.equal(countOf(entries.filter(({ operation }) => operation === "a")), wanted);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test("many small files keep their share, and a heavy client that comes late its name", () => {

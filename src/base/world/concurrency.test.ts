@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Mutex, mapLimited, Semaphore, SingleFlight } from "./concurrency.ts";
 import { FakeTime } from "./time_fixture.ts";
 import { sleep } from "./waiting.ts";
@@ -37,7 +37,7 @@ test("run() lets so many in at once, in order, and whoever gives up leaves the q
 
 test("limited work keeps its limit and order, and has ended when an error is thrown", async () => {
   const durations = fc.array(fc.nat(9), { maxLength: 12 });
-  const property = fc.asyncProperty(durations, fc.nat(4), fc.nat(20), async (all, extra, bad) => {
+  const property = fc.property(durations, fc.nat(4), fc.nat(20), async (all, extra, bad) => {
     const timers = new FakeTime();
     let [running, peak, hasFailed, lateStarts] = [0, 0, false, 0];
     const ended = (outcome: unknown) => ({ outcome, running, peak, lateStarts });

@@ -58,7 +58,7 @@ function handleOf(socket: Socket): Handle {
 }
 
 function socketOn(handle: Handle, options: object): Socket {
-  return new Socket({ handle, ...options } as SocketConstructorOpts);
+  return new Socket({ handle, ...options } as unknown as SocketConstructorOpts);
 }
 
 function newPipe(type: keyof typeof PIPE_TYPES): Pipe {

@@ -13,7 +13,6 @@ test("this Node has all features, except perhaps reads into shared memory", asyn
   const { sharedReads, ...others } = await probeNode(NODE_FEATURES);
   assert.equal(Object.keys(others).length, isOff ? 4 : 0, JSON.stringify(others));
   assert.equal(nodeCan("sharedReads"), sharedReads === undefined);
-  if (process.versions.node.startsWith("20.")) assert.equal(nodeCan("sharedReads"), !isOff);
 });
 
 test("an error around a read fails a probe's socket, and not the process", {

@@ -37,14 +37,8 @@ export type Deferred<T = void> = {
   readonly reject: (error: unknown) => void;
 };
 
-/** `Promise.withResolvers`, which Node 20 lacks. */
 export function deferred<T = void>(): Deferred<T> {
-  let resolve!: Deferred<T>["resolve"];
-  let reject!: Deferred<T>["reject"];
-  const promise = new Promise<T>((...settlers) => {
-    [resolve, reject] = settlers;
-  });
-  return { promise, resolve, reject };
+  return Promise.withResolvers<T>();
 }
 
 /** Settles like `work`, or with CANCELLED when the signal fires. `work` itself goes on. */

@@ -1,10 +1,10 @@
 /**
- * Reads an XML document into a tree of elements. Text stays as it is written: nothing is trimmed or
- * converted. A DOCTYPE is refused, so a document can neither grow nor refer to other files.
+ * Reads an XML document into a tree of elements. Text is not trimmed, and a literal line end becomes
+ * LF, as XML demands. A DOCTYPE is refused, so a document can neither grow nor refer to other files.
  * @module
  */
 import { createRequire } from "node:module";
-import type Sax from "sax";
+import type * as Sax from "sax";
 
 export type XmlElement = {
   readonly name: string;
@@ -38,8 +38,8 @@ for (const code of [...Array(0x20).keys(), 0xfffe, 0xffff].slice(1))
     ])
       CONTROL_REFERENCES[`#${number}`] = String.fromCharCode(code);
 
-/** Excludes the entities of HTML. The package's types lack this option. */
-const OPTIONS = { position: true, strictEntities: true };
+/** Excludes the entities of HTML. */
+const OPTIONS = { position: true, strictEntities: true } as const;
 
 /** Loaded with the first document, since most processes and threads never read one. */
 let sax: typeof Sax | undefined;
@@ -65,7 +65,7 @@ export function parseXml(xml: string): XmlElement {
   parser.oncdata = addText;
   parser.onclosetag = () => open.pop();
   parser.onopentag = (tag) => {
-    const attributes = new Map(Object.entries((tag as Sax.Tag).attributes)); // no namespaces
+    const attributes = new Map(Object.entries(tag.attributes));
     const element = { name: tag.name, attributes, children: [], text: "", line: parser.line + 1 };
     (open.at(-1)?.children ?? roots).push(element);
     if (roots.length > 1) refuse("A second root element");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { FileStatus } from "../file_status.ts";
 import { PrefetchPlan } from "./prefetch.ts";
 
@@ -36,9 +36,9 @@ function read(count: number, order: readonly number[]) {
   return { ...seen, fetchedCount: fetched.size };
 }
 
-test("a random tenth of a dataset fetches at most twice its bytes, and queues nothing", () => {
+test("a random tenth of a dataset fetches at most twice its bytes, and queues nothing", async () => {
   for (const count of [10, 30, 100, 300, COUNT]) {
-    const lots = fc.sample(fc.noBias(fc.nat(2 ** 30)), { numRuns: 50 * count, seed: count });
+    const lots = await fc.sample(fc.noBias(fc.nat(2 ** 30)), { numRuns: 50 * count, seed: count });
     for (let page = 0; page < 50; page++) {
       const lotOf = (at: number) => lots[page * count + at] as number;
       const tenth = positions(count).filter((at) => lotOf(at) % 10 === 0);

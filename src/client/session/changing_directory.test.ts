@@ -43,7 +43,7 @@ async function fixture(t: TestContext) {
   const session = new Session({ unary } as unknown as MasterPort, 1n, {});
   t.after(() => session.close().then(() => Reflect.deleteProperty(performance, "now")));
   const cache = new DirectoryCache({ session: () => session, as: async (_, call) => call(files) });
-  for (let after: string | null = ""; after !== null; )
+  for (let after: string | null = ""; after !== null;)
     after = (await cache.list(ANN, SET, after))?.nextAfter ?? null;
   state.calls = 0;
   const add = (name: string) => {

@@ -31,7 +31,7 @@ export function isBefore(one: string, other: string): boolean {
 /** The number of items for which `holds` is true; they must precede all others. */
 export function partitionPoint<T>(items: readonly T[], holds: (item: T) => boolean): number {
   let low = 0;
-  for (let high = items.length; low < high; ) {
+  for (let high = items.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (holds(items[middle] as T)) low = middle + 1;
     else high = middle;

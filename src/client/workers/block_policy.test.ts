@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { addressKey, readSources, type WorkerView, workerForWrite } from "./block_policy.ts";
 
@@ -107,9 +107,9 @@ test("readSources() sends every client to the same one, and blocks to many", () 
   assert.equal(heads.size, 4);
 });
 
-test("readSources() never names a worker twice", () => {
+test("readSources() never names a worker twice", async () => {
   const hosts = fc.uniqueArray(fc.integer({ min: 0, max: 9 }).map((n) => `h${n}`));
-  fc.assert(
+  await fc.assert(
     fc.property(
       hosts,
       hosts,

@@ -215,7 +215,7 @@ export class FileWriter {
       );
     if (this.#lengthBytes + bytes.length > this.#quotaLeftBytes)
       await this.#findQuotaLeft(bytes.length);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       throwIfAborted(this.#cancelled.signal);
       this.#chunk ??= new NextChunk(this.#sentBytes, this.#file.blockSizeBytes);
       at += this.#chunk.add(bytes.subarray(at));

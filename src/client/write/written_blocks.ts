@@ -55,7 +55,7 @@ export class WrittenBlocks {
     const holders = [...this.#holders.values()];
     const find = (holder: Holder) => this.#find(holder, path, untilMs, signal);
     // While one worker is waited for, another may lose its blocks.
-    for (let hasWaited = true; hasWaited; )
+    for (let hasWaited = true; hasWaited;)
       hasWaited = (await Promise.all(holders.map(find))).includes(true);
   }
 

@@ -363,7 +363,7 @@ test("ReplicatedJournal runs its other half in a worker thread", async () => {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     loader: { ".wasm": "binary" },
   });
   const connectThread = workerThread(pathToFileURL(outfile), { kernelFlavour: "wasm" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Term } from "../../base/common/ids.ts";
 import { InvariantError } from "../../base/common/invariant.ts";
 import { RaftLog } from "./log.ts";
@@ -185,9 +185,9 @@ test("a restarted log treats applied entries as committed, though the commit ind
   assert.throws(() => new RaftLog(storage, 4), InvariantError, "applied but not in the log");
 });
 
-test("any sequence of appends equals a plain array", () => {
+test("any sequence of appends equals a plain array", async () => {
   const step = fc.record({ keep: fc.nat(12), add: fc.nat(4), isTaken: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const { log, storage, take } = logOf();
       let model: Term[] = [];

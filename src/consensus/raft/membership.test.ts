@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import type { MemberId } from "../../base/common/ids.ts";
 import { InvariantError } from "../../base/common/invariant.ts";
@@ -55,8 +55,8 @@ test("the fixture of version 1 decodes and encodes unchanged", () => {
   assert.deepEqual(encodeMembership(SAMPLE), new Uint8Array(bytes));
 });
 
-test("any membership is decoded as it was encoded", () => {
-  fc.assert(
+test("any membership is decoded as it was encoded", async () => {
+  await fc.assert(
     fc.property(membership, (each) => {
       assert.deepEqual(decodeMembership(encodeMembership(each)), each);
     }),
@@ -73,8 +73,8 @@ function decodeOrRefuse(bytes: Uint8Array): Membership | null {
   }
 }
 
-test("any bytes are a membership or a DecodeError", () => {
-  fc.assert(
+test("any bytes are a membership or a DecodeError", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       decodeOrRefuse(bytes);
       decodeOrRefuse(new Uint8Array([1, ...bytes]));
@@ -82,7 +82,7 @@ test("any bytes are a membership or a DecodeError", () => {
     { numRuns: 2000 },
   );
   // Almost valid input: one byte of a valid membership is changed, or its end is missing.
-  fc.assert(
+  await fc.assert(
     fc.property(membership, fc.nat(), fc.nat(255), (each, at, byte) => {
       const bytes = encodeMembership(each);
       const cut = decodeOrRefuse(bytes.subarray(0, at % bytes.length));
@@ -147,12 +147,12 @@ test("4.1: changeMembership() makes one change, or returns the reason of a refus
   );
 });
 
-test("4.1: any majorities of consecutive memberships share a voter", () => {
+test("4.1: any majorities of consecutive memberships share a voter", async () => {
   const step = fc.record({
     kind: fc.constantFrom("addLearner" as const, "addVoter" as const, "remove" as const),
     id: fc.nat(6),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       let now = membershipOf([1, 2, 3]);
       for (const { kind, id: number } of steps) {

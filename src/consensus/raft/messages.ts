@@ -282,12 +282,7 @@ export type ProposeResult =
  * left. full: there would be more than `MEMBERS_MAX` members (membership.ts).
  */
 export type MembershipRefusal =
-  | "pending"
-  | "notReady"
-  | "unknown"
-  | "already"
-  | "lastVoter"
-  | "full";
+  "pending" | "notReady" | "unknown" | "already" | "lastVoter" | "full";
 
 export type ProposeMembershipResult =
   | ({ readonly kind: "accepted" } & Position)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MemberId } from "../../base/common/ids.ts";
 import { majorityValue, quorumSize, voteResult } from "./quorum.ts";
 import { memberId } from "./testing.ts";
@@ -28,8 +28,8 @@ test("majorityValue() is the highest value that a majority has reached", () => {
     );
 });
 
-test("majorityValue() agrees with counting, for any values", () => {
-  fc.assert(
+test("majorityValue() agrees with counting, for any values", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
       const reached = (least: number) => values.filter((value) => value >= least).length;
       const result = majorityValue(voters(values.length), (id) => values[Number(id) - 1] ?? 0);

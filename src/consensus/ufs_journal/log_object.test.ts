@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { ENTRY_KINDS } from "../journal/api/journal_protocol.ts";
 import { crc32c } from "../journal/journal_fixture.ts";
@@ -39,8 +39,8 @@ const unsealed = fc
   })
   .map((object) => ({ ...object, entries: [placeEntry(object.firstIndex), ...object.entries] }));
 
-test("decodeLogObject() gives back what encodeLogObject() was given, and its size", () => {
-  fc.assert(
+test("decodeLogObject() gives back what encodeLogObject() was given, and its size", async () => {
+  await fc.assert(
     fc.property(unsealed, fc.uint8Array({ maxLength: 9 }), (object, more) => {
       const bytes = encodeLogObject(object, crc32c);
       const found = decodeLogObject(Uint8Array.of(...bytes, ...more), crc32c);
@@ -50,8 +50,8 @@ test("decodeLogObject() gives back what encodeLogObject() was given, and its siz
   );
 });
 
-test("decodeLogObject() finds every bit that is turned round, and every cut", () => {
-  const [object] = fc.sample(unsealed, { numRuns: 1, seed: 7 });
+test("decodeLogObject() finds every bit that is turned round, and every cut", async () => {
+  const [object] = await fc.sample(unsealed, { numRuns: 1, seed: 7 });
   assert.ok(object !== undefined);
   const bytes = encodeLogObject(object, crc32c);
   for (let bit = 0; bit < 8 * bytes.length; bit++) {
@@ -63,8 +63,8 @@ test("decodeLogObject() finds every bit that is turned round, and every cut", ()
     assert.throws(() => decodeLogObject(bytes.subarray(0, length), crc32c), DecodeError);
 });
 
-test("decodeLogObject() refuses an object whose first entry is not its place", () => {
-  const [object] = fc.sample(unsealed, { numRuns: 1, seed: 8 });
+test("decodeLogObject() refuses an object whose first entry is not its place", async () => {
+  const [object] = await fc.sample(unsealed, { numRuns: 1, seed: 8 });
   assert.ok(object !== undefined);
   for (const entries of [
     [],

@@ -226,7 +226,7 @@ export class LogWalk {
     const { identity, crc32c } = this.#options;
     const objects: LogObject[] = [];
     try {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const { object, sizeBytes } = decodeLogObject(bytes.subarray(at), crc32c);
         if (object.groupId !== identity.groupId) throw new DecodeError("It is of another journal");
         const wanted = objects.length === 0 ? first : endOf(objects.at(-1) ?? object).index + 1;

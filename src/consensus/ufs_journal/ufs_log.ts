@@ -406,7 +406,7 @@ export class UfsLog {
     const bytes = (await this.#read(name)) ?? new Uint8Array();
     const objects: LogObject[] = [];
     try {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const { object, sizeBytes } = decodeLogObject(bytes.subarray(at), this.#options.crc32c);
         if (object.groupId !== this.#options.groupId)
           throw new DecodeError("It is of another journal");

@@ -49,7 +49,7 @@ export class Connection {
     this.#dial = new Dial(target, (error) => this.close(error.message));
     this.#socket = connect({ ...this.#dial.options, noDelay: true });
     this.#socket.on("connect", () => this.#socket.write(connectPacket(handshake, lastZxid)));
-    this.#socket.on("data", (chunk) => this.#take(chunk));
+    this.#socket.on("data", (chunk: Buffer) => this.#take(chunk));
     this.#socket.on("error", (error) => this.close(messageOf(error)));
     this.#socket.on("close", () => this.close("the server closed the connection"));
   }

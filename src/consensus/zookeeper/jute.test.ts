@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { parseConnectString } from "./connect_string.ts";
 import { JuteReader, JuteWriter } from "./jute.ts";
 import { isZooKeeperError, OP, readConnect, readMulti, readStat, readWatch } from "./protocol.ts";
 import { Watches } from "./watches.ts";
 
-test("what JuteWriter writes JuteReader reads", () => {
+test("what JuteWriter writes JuteReader reads", async () => {
   const record = fc.record(
     {
       bool: fc.boolean(),
@@ -19,7 +19,7 @@ test("what JuteWriter writes JuteReader reads", () => {
     },
     { noNullPrototype: true },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(record, (value) => {
       const writer = new JuteWriter(1);
       writer.bool(value.bool);
@@ -57,7 +57,7 @@ test("a request looks as ZooKeeper's own client writes it", () => {
   );
 });
 
-test("any bytes give a value or a DecodeError", () => {
+test("any bytes give a value or a DecodeError", async () => {
   const readers = [
     (bytes: Uint8Array) => readConnect(bytes),
     (bytes: Uint8Array) => readStat(new JuteReader(bytes)),
@@ -66,7 +66,7 @@ test("any bytes give a value or a DecodeError", () => {
     (bytes: Uint8Array) =>
       readMulti(new JuteReader(bytes), [{ kind: "check", path: "/x", version: 0 }], (path) => path),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 90 }), (bytes) => {
       for (const read of readers)
         try {

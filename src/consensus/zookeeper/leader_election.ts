@@ -268,7 +268,7 @@ export class LeaderElection implements Elector {
 
   /** Opens one session after the other. */
   async #stay(): Promise<void> {
-    for (let pauseMs = PAUSE_MIN_MS; !this.#isClosed; ) {
+    for (let pauseMs = PAUSE_MIN_MS; !this.#isClosed;) {
       const openedMs = this.#world.clock.monotonicMs();
       const candidacy = this.#open();
       await this.#campaign(candidacy);

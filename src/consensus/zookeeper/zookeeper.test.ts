@@ -58,7 +58,7 @@ async function serverThatSays(reply: (xid: number) => readonly Uint8Array[]): Pr
   const server = createServer((socket: Socket) => {
     let isGreeted = false;
     socket.on("error", () => {}); // the client goes when the test is over
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       if (!isGreeted) {
         isGreeted = true;
         socket.write(greeting(30_000));
@@ -117,7 +117,7 @@ test("a server that answers pings only is left after one timeout", async () => {
     connections += 1;
     let isGreeted = false;
     socket.on("error", () => {}); // the client goes when the test is over
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       if (!isGreeted) {
         isGreeted = true;
         socket.write(greeting(400));
@@ -153,7 +153,7 @@ test("a client that was busy itself does not take its server for silent", async 
     // the session's next look at its clock is due before the answer can be read.
     if (xid === 2) {
       aheadMs = 21_000;
-      for (const untilMs = performance.now() + 5; performance.now() < untilMs; );
+      for (const untilMs = performance.now() + 5; performance.now() < untilMs;);
     }
     return [answer(xid, 0, stat)];
   });

@@ -28,7 +28,7 @@ export class ExpiredObjects {
   removed(path: Path): Promise<void> {
     if (this.#emptyAbove(path) !== null)
       this.#work = this.#work.then(async () => {
-        for (let at: Path | null = path; at !== null; ) at = await this.#removeAbove(at);
+        for (let at: Path | null = path; at !== null;) at = await this.#removeAbove(at);
       });
     return this.#work;
   }

@@ -48,7 +48,7 @@ export async function* localChunks(
   if (block === null) throw new RockpoolError("UNAVAILABLE", `Block ${id} is not on this worker`);
   try {
     const end = Math.min(startBytes + lengthBytes, block.lengthBytes);
-    for (let at = startBytes; at < end; ) {
+    for (let at = startBytes; at < end;) {
       const bytesMax = at % STRETCH_BYTES > 0 ? STRETCH_BYTES - (at % STRETCH_BYTES) : CHUNK_BYTES;
       using chunk = await block.read(at, Math.min(bytesMax, end - at));
       at += chunk.length;
@@ -88,7 +88,7 @@ export class ClusterReader {
   /** Reads one block at a time: the memory budget allows for no more read-ahead. */
   async *read(file: FileStatus, offset: number, length: number, signal: AbortSignal): EdgeChunks {
     const { blockSizeBytes } = file;
-    for (let at = offset; at < offset + length; ) {
+    for (let at = offset; at < offset + length;) {
       const end = Math.min(offset + length, at - (at % blockSizeBytes) + blockSizeBytes);
       const startBytes = at + (yield* this.#fromStore(file, at, end - at));
       if (startBytes < end) yield* this.#fromWorkers(file, startBytes, end - startBytes, signal);

@@ -36,7 +36,7 @@ export function statusOf(path: string, lengthBytes: number): EdgeStatus {
 /** The body that a worker sends for part of a block, with checksums. */
 export function bodyOf(bytes: Uint8Array, startBytes: number, endBytes: number): Buffer {
   const parts: Uint8Array[] = [];
-  for (let at = startBytes; at < endBytes; ) {
+  for (let at = startBytes; at < endBytes;) {
     const end = Math.min((Math.floor(at / STRETCH_BYTES) + 1) * STRETCH_BYTES, endBytes);
     const piece = bytes.subarray(at, end);
     const header = new Uint8Array(STRETCH_HEADER_BYTES);

@@ -62,7 +62,7 @@ async function* chunksOf(body: IncomingMessage): EdgeChunks {
 async function* verifiedChunksOf(body: IncomingMessage): EdgeChunks {
   const reader = new ChecksummedChunkReader(Buffer.allocUnsafeSlow);
   for await (const piece of body as AsyncIterable<Buffer>)
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const buffer = reader.buffer();
       const count = piece.copy(buffer, 0, at);
       at += count;

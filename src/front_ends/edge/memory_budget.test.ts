@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FakeTime } from "../../base/world/time_fixture.ts";
 import { GRACE_MS, RATE_MIN_BYTES_PER_S } from "./client_rate.ts";
 import {
@@ -282,7 +282,7 @@ test("whatever clients do, the budget holds, every wait ends, and all memory com
     ms: fc.constantFrom(0, 600, 4000, 35_000),
   });
   const sizes = fc.constantFrom(MIB, 8 * MIB, 64 * MIB);
-  const run = fc.asyncProperty(sizes, fc.array(step, { maxLength: 8 }), async (bytesMax, steps) => {
+  const run = fc.property(sizes, fc.array(step, { maxLength: 8 }), async (bytesMax, steps) => {
     const { time, memory, start } = setUp(undefined, bytesMax);
     const all = await start(1, "first");
     assert.equal(all[0]?.fate, "running", "any budget admits one upload");

@@ -33,7 +33,7 @@ export async function* paced(
   lengthBytes: number,
 ): EdgeChunks {
   const end = offsetBytes + lengthBytes;
-  for (let at = offsetBytes; at < end; ) {
+  for (let at = offsetBytes; at < end;) {
     const aheadBytes = readAheadBytes();
     const readsAhead = end - at > STRETCH_BYTES && memory.spare.take(aheadBytes);
     const isRest = readsAhead || end - at <= STRETCH_BYTES;

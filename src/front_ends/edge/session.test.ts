@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../base/kernels/fallback.ts";
 import { bytesOf, documentOf, MemoryFiles, TestClient } from "./edge_fixture.ts";
 import { CLOSE, decodeFrame, encodeFrame, FRAME } from "./frame.ts";
@@ -55,7 +55,7 @@ test("reads of any range, with any window, frame size and chunks, give the bytes
     hasSums: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(range, async ({ offset, length, window, chunkBytes, hasSums }) => {
+    fc.property(range, async ({ offset, length, window, chunkBytes, hasSums }) => {
       const files = filesWith("/f", bytes);
       Object.assign(files, { chunkBytes, hasSums });
       const client = connected(files);
@@ -78,7 +78,7 @@ test("readMany answers every range, also those that fail, in whatever order", as
   client.request(2, { op: "readMany", ranges }, 1 << 21);
   const all = bytesOf(await client.answer(2));
   const seen = new Set<number>();
-  for (let at = 0; at < all.length; ) {
+  for (let at = 0; at < all.length;) {
     const [index, code, length] = [0, 4, 8].map((by) => all.readUInt32LE(at + by));
     const bytes = all.subarray(at + 12, at + 12 + (length ?? 0));
     const { path, offset } = ranges[index ?? -1] ?? { path: "", offset: 0 };
@@ -392,9 +392,9 @@ test("a failure that nobody expected is told without details, and to the log wit
   assert.ok(client.events.some((event) => event.kind === "edgeFailed"));
 });
 
-test("decodeFrame() of a frame in which a bit flipped, or that was cut, is no frame", () => {
+test("decodeFrame() of a frame in which a bit flipped, or that was cut, is no frame", async () => {
   const header = { type: fc.integer({ min: 1, max: 12 }), id: fc.nat(), argument: fc.nat() };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.record(header),
       fc.uint8Array({ maxLength: 500 }),
@@ -421,7 +421,7 @@ test("decodeFrame() of a frame in which a bit flipped, or that was cut, is no fr
   );
 });
 
-test("whatever a client sends, the gateway answers or closes, and neither throws nor hangs on", () => {
+test("whatever a client sends, the gateway answers or closes, and neither throws nor hangs on", async () => {
   const frame = fc.record({
     type: fc.integer({ min: 0, max: 14 }),
     id: fc.nat(3),
@@ -435,7 +435,7 @@ test("whatever a client sends, the gateway answers or closes, and neither throws
         .map((op) => new TextEncoder().encode(JSON.stringify({ op, path: "/big", length: 5 }))),
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 12 }), (frames) => {
       const client = new TestClient(filesWith("/big", new Uint8Array(10)));
       client.hello();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../base/kernels/fallback.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { crcOf, piecesOf } from "./chunks.ts";
@@ -30,14 +30,14 @@ function read(body: Uint8Array, cuts: readonly number[], isMoved: boolean): Buff
   return Buffer.concat(found);
 }
 
-test("a range of a block comes out of its body, however that arrives, and takes as many bytes as announced", () => {
+test("a range of a block comes out of its body, however that arrives, and takes as many bytes as announced", async () => {
   const block = randomBytes(3 * STRETCH_BYTES + 7);
   const position = fc.oneof(
     fc.nat(block.length),
     fc.nat(3).map((at) => at * STRETCH_BYTES),
   );
   const cuts = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(position, position, cuts, fc.boolean(), (one, other, lengths, isMoved) => {
       const [start, end] = one < other ? [one, other] : [other, one];
       const body = bodyOf(block, start, end);
@@ -59,10 +59,10 @@ test("room() fails behind what is no stretch, whatever it is", () => {
   }
 });
 
-test("pieces of a chunk cover it, and have the checksums of their bytes", () => {
+test("pieces of a chunk cover it, and have the checksums of their bytes", async () => {
   const all = randomBytes(700_000);
   const sizes = fc.integer({ min: 65_536, max: 300_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(all.length), sizes, fc.boolean(), (length, bytesMax, hasCrcs) => {
       const bytes = all.subarray(0, length);
       const crcs = hasCrcs ? dataPlane().kernel.pageCrcs(bytes) : null;

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isoTime } from "./call.ts";
 
-test("isoTime() writes every time as a Date does, in whole seconds", () => {
+test("isoTime() writes every time as a Date does, in whole seconds", async () => {
   const times = fc.integer({ min: -8.64e15, max: 8.64e15 });
   const sameDay = fc.integer({ min: -86_400_000, max: 86_400_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(times, sameDay), (ms) =>
       assert.equal(isoTime(ms), new Date(ms).toISOString().replace(/\.\d+Z$/, ".000Z")),
     ),

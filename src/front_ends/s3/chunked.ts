@@ -134,7 +134,7 @@ async function readTrailers(
 ): Promise<void> {
   const lines: string[] = [];
   let signature = "";
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     const line = (await reader.line()).replace(/\r$/, "");
     const at = line.indexOf(":");
     const name = line.slice(0, Math.max(0, at)).toLowerCase().trim();
@@ -191,7 +191,7 @@ async function* decode(
       throw new S3Error("InvalidChunkSizeError", null, { Chunk: number, BadChunkSize: length });
     isShort = length < CHUNK_BYTES_MIN;
     const hash: Hash | null = signatures === null ? null : createHash("sha256");
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const bytes = await reader.some(left);
       hash?.update(bytes);
       left -= bytes.length;

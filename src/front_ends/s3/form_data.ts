@@ -77,7 +77,7 @@ export async function readForm(
     yield* pieces;
     while ((await source.next()).done !== true);
   }
-  for (let readBytes = 0; ; ) {
+  for (let readBytes = 0; ;) {
     readBytes += await feed();
     const [file] = files;
     const fieldsBytes = file ? Buffer.byteLength([...fields].flat().join("")) : readBytes;

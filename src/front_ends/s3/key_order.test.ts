@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { FileStatus } from "../../client/file_status.ts";
 import { compareKeys, type ListingQuery, listKeys, type Tree } from "./key_order.ts";
 import { HIDDEN } from "./names.ts";
@@ -97,7 +97,7 @@ test("listKeys() lists any tree from any marker as S3 defines it", async () => {
   const ending = fc.constantFrom("/", "/unfinished", `/${HIDDEN}1`, `/${HIDDEN}2/part`);
   const unfinished = fc.array(fc.tuple(path, ending).map((parts) => parts.join("")));
   await fc.assert(
-    fc.asyncProperty(keys, unfinished, query, async (given, left, wanted) => {
+    fc.property(keys, unfinished, query, async (given, left, wanted) => {
       // A name is a file or a directory.
       const all = [...given, ...left];
       const isHeld = (key: string) => !all.some((other) => other.startsWith(`${key}/`));

@@ -23,7 +23,7 @@ const PENDING_MAX = 10_000;
 /** Sends them again if another request has changed them meanwhile. */
 async function storeTags(files: FileSystem, path: string, signal: AbortSignal): Promise<void> {
   const options = { ...AS_KNOWN, awaitsPersist: true, signal };
-  for (let sent = ""; ; ) {
+  for (let sent = ""; ;) {
     const status = await files.getStatus(path, options).catch(ignoring("NOT_FOUND"));
     if (status?.isPersisted !== true || !status.xattr.has(ATTRIBUTE)) return;
     const tags = Object.entries(decodeAttributes(status.xattr).tags);

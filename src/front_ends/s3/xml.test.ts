@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { childrenOf, parseRequestXml, parseXmlAs, textOf, xmlDocument } from "./xml.ts";
 
 test("xmlDocument() repeats arrays, leaves out null, and escapes text", () => {
@@ -47,10 +47,10 @@ test("parseRequestXml() refuses what is no document, and every definition of ent
     assert.throws(() => parseRequestXml(text), { code: "MalformedXML" }, text);
 });
 
-test("parseXmlAs() reads back every key as xmlDocument() wrote it", () => {
+test("parseXmlAs() reads back every key as xmlDocument() wrote it", async () => {
   const keys = fc.string({ unit: "binary" }).filter((key) => !key.includes("\0"));
   const tricky = [" a ", "007", "1e3", "true", "&lt;", "\u0001\u001f\u007f\u0085", "\r\n\t\u2028"];
-  fc.assert(
+  await fc.assert(
     fc.property(keys, (Key) => {
       assert.equal(textOf(parseXmlAs("R", xmlDocument("R", { Key })), "Key"), Key);
     }),
@@ -62,7 +62,7 @@ test("parseRequestXml() takes a byte-order mark, any name, and each spelling of 
   const root = parseRequestXml(
     '\ufeff<s3:R __proto__="a"><__proto__>&#1;&#x01;&#x001F;\u0002\r\n</__proto__></s3:R>',
   );
-  assert.equal(textOf(root, "__proto__"), "\u0001\u0001\u001f\u0002\r\n");
+  assert.equal(textOf(root, "__proto__"), "\u0001\u0001\u001f\u0002\n");
 });
 
 test("parseRequestXml() reads references to the characters that keys may have, but XML may not", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import type { Path } from "../../base/common/path.ts";
 import { crc32c } from "../../base/kernels/fallback.ts";
@@ -179,7 +179,7 @@ test("any change of a backup is detected: changed, missing, added or exchanged b
     }),
   );
   await fc.assert(
-    fc.asyncProperty(change, async (what) => {
+    fc.property(change, async (what) => {
       let changed: Uint8Array;
       if (what.kind === "flip") {
         changed = bytes.slice();
@@ -227,7 +227,7 @@ test("random content with correct checksums is a backup, or gives a typed error"
     tag: fc.constantFrom(0x42, 0x45),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(part, { maxLength: 4 }), async (parts) => {
+    fc.property(fc.array(part, { maxLength: 4 }), async (parts) => {
       const body = parts.flatMap(({ rows, count, tag }) => block(rows, count, tag));
       const file = new MemoryFile(Uint8Array.from([...bytes.slice(0, headerBytes), ...body]));
       await verifyBackup(file).catch((error: unknown) => assert.ok(isTyped(error), String(error)));

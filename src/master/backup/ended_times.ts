@@ -23,7 +23,7 @@ export async function endedTimes(
   const turns = new Turns(world);
   while (!state.extendIndexes(SLICE_ROWS)) await turns.pause();
   const found: InodeId[] = [];
-  for (let after: TtlEnd | null = null; ; ) {
+  for (let after: TtlEnd | null = null; ;) {
     const throughMs = world.clock.wallMs();
     const ends: readonly TtlEnd[] = ttlEnds(store, { throughMs, after, limit: SLICE_ROWS });
     for (const { id } of ends) {

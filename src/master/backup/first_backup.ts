@@ -189,7 +189,7 @@ export class FirstBackup {
       entries,
       sink: {
         write: async (bytes) => {
-          for (let at = 0; at < bytes.length; )
+          for (let at = 0; at < bytes.length;)
             at += (await target.write(bytes, at, bytes.length - at)).bytesWritten;
         },
       },

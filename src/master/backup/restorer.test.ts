@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, containerIdOf } from "../../base/common/ids.ts";
 import { MemoryKeyValueStore } from "../../base/kv/memory_kv.ts";
@@ -138,7 +138,7 @@ test("two restores of one backup give new files different ids, so old blocks bel
 
 test("random namespaces survive backup and restore, with the same rows for any batches", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(50),
       fc.integer({ min: 1, max: 40 }),
       fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 4 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ACL_ACTIONS, modeEntries } from "../../base/common/acl.ts";
 import {
   blockIdOf,
@@ -313,8 +313,8 @@ function takeStep(replica: Replica, model: Model, step: Step): void {
   }
 }
 
-test("apply() agrees with a plain map of paths, for any sequence of commands", () => {
-  fc.assert(
+test("apply() agrees with a plain map of paths, for any sequence of commands", async () => {
+  await fc.assert(
     fc.property(steps, fc.array(fc.integer({ min: 1, max: 9 })), (sequence, batches) => {
       const replica = new Replica();
       const model = new Model();
@@ -506,13 +506,13 @@ const wild: fc.Arbitrary<(view: MasterState["view"]) => Command> = fc.oneof(
   ),
 );
 
-test("apply() keeps the rows valid, and replays to the same bytes, for any journal", () => {
+test("apply() keeps the rows valid, and replays to the same bytes, for any journal", async () => {
   const entry = fc.record({
     make: wild,
     low: fc.option(fc.bigInt({ min: 0n, max: 8n })),
     isAlice: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(entry, { maxLength: 60, size: "max" }),
       fc.array(fc.integer({ min: 1, max: 9 })),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { InodeId } from "../../base/common/ids.ts";
 import type { Path } from "../../base/common/path.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
@@ -46,10 +46,10 @@ test("describeCommand() gives command, user and time in one line, without secret
   assert.match(describe({ kind: "restoreRows", firstRow: 1, rows: [] }), /"rows":"<0 rows>"/);
 });
 
-test("describeCommand() gives one line for every kind of command, and for any bytes", () => {
+test("describeCommand() gives one line for every kind of command, and for any bytes", async () => {
   const fixture = readFileSync("test/fixtures/commands-v1.bin");
   const payloads: Uint8Array[] = [];
-  for (let at = 0; at < fixture.length; ) {
+  for (let at = 0; at < fixture.length;) {
     const length = fixture.readUInt32LE(at);
     payloads.push(new Uint8Array(fixture.subarray(at + 4, at + 4 + length)));
     at += 4 + length;
@@ -63,7 +63,7 @@ test("describeCommand() gives one line for every kind of command, and for any by
       return changed;
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (payload) => {
       const text = describeCommand(payload);
       assert.equal(typeof JSON.parse(text), "object");

@@ -126,7 +126,7 @@ export function checkUnmount(context: CheckContext, command: CommandOf<"unmount"
 
 /** A path or intent that is still to be written to a mount's store; null when there is none. */
 export function pendingIn(view: NamespaceView, mounts: MountTable, row: MountRow): string | null {
-  for (let after: Parameters<NamespaceView["persistRows"]>[0] = null; ; ) {
+  for (let after: Parameters<NamespaceView["persistRows"]>[0] = null; ;) {
     const rows = view.persistRows(after, PAGE);
     for (const { fileId } of rows) {
       const path = view.pathOf(fileId);

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import type { Path } from "../../base/common/path.ts";
 import type { KeyValueStore } from "../../base/kv/kv.ts";
@@ -58,7 +58,7 @@ for (const [name, create] of Object.entries(stores))
     const { log, state: expected } = usedReplica(40);
     const cut = fc.nat(log.length);
     await fc.assert(
-      fc.asyncProperty(cut, cut, cut, async (imageAt, hadBefore, goesOn) => {
+      fc.property(cut, cut, cut, async (imageAt, hadBefore, goesOn) => {
         const giver = stateOn(create());
         const membership = Uint8Array.of(imageAt & 0xff, 7);
         giver.stateMachine.apply(log.slice(0, imageAt), { index: imageAt, term: 3, membership });

@@ -180,7 +180,7 @@ export class TreeMoves {
     let seenCount = 0;
     for (let at = directories.pop(); at !== undefined; at = directories.pop()) {
       const depth = at.depth + 1;
-      for (let after: string | null = null; ; ) {
+      for (let after: string | null = null; ;) {
         const children = this.#view.children(at.id, after, LIST_BATCH);
         for (const { id, name } of children) {
           const size = { depth, bytes: at.bytes + 1 + byteLengthOf(name) };

@@ -27,7 +27,7 @@ export async function countBacklog(
   isDeferred: (fileId: InodeId) => boolean,
 ): Promise<BacklogCount> {
   const count = new BacklogCount();
-  for (let after: InodeId | null = null; ; ) {
+  for (let after: InodeId | null = null; ;) {
     const rows = view.persistRows(after, SLICE_ROWS);
     for (const { fileId, row } of rows) {
       after = fileId;

@@ -171,7 +171,7 @@ export class TtlChecker {
       return found;
     };
     let isClogged = this.#after !== null;
-    for (let passed = 0; passed < PASSED_MAX; ) {
+    for (let passed = 0; passed < PASSED_MAX;) {
       const ends: readonly TtlEnd[] = ttlEnds(state.store, {
         ...{ throughMs, after: this.#after, limit: BATCH },
       });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type AclAction,
   type AclEntry,
@@ -204,7 +204,7 @@ const anyList = fc.record({
   mask: bits,
 });
 
-test("allowedBits() agrees with the rules of POSIX.1e, bit by bit", () => {
+test("allowedBits() agrees with the rules of POSIX.1e, bit by bit", async () => {
   const property = fc.property(
     anyList,
     fc.constantFrom(...NAMES),
@@ -242,10 +242,10 @@ test("allowedBits() agrees with the rules of POSIX.1e, bit by bit", () => {
       }
     },
   );
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("changeLists() leaves valid lists after random changes", () => {
+test("changeLists() leaves valid lists after random changes", async () => {
   const type = fc.constantFrom<AclEntryType>(
     ...(["OWNING_USER", "NAMED_USER", "OWNING_GROUP", "NAMED_GROUP", "MASK", "OTHER"] as const),
   );
@@ -274,5 +274,5 @@ test("changeLists() leaves valid lists after random changes", () => {
       assert.deepEqual(changeLists(plain(0), "REPLACE", entriesOf(lists)), lists);
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -372,13 +372,7 @@ export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
 };
 
 type OwnField =
-  | "id"
-  | "name"
-  | "lengthBytes"
-  | "createdMs"
-  | "modifiedMs"
-  | "accessedMs"
-  | "ufsFingerprint";
+  "id" | "name" | "lengthBytes" | "createdMs" | "modifiedMs" | "accessedMs" | "ufsFingerprint";
 
 export type LeasedChild =
   | { readonly info: FileInfo; readonly isCovered: boolean }

@@ -440,7 +440,7 @@ const ENTRIES = FILES.flatMap(([, entries]) => entries);
 
 function unframed(bytes: Buffer): Uint8Array[] {
   const payloads: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUInt32LE(at);
     payloads.push(Uint8Array.from(bytes.subarray(at + 4, at + 4 + length)));
     at += 4 + length;

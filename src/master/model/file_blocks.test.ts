@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type BlockId, containerIdOf, type InodeId, sequenceOf } from "../../base/common/ids.ts";
 import type { Path } from "../../base/common/path.ts";
 import type { ApplyResult } from "../commands/apply.ts";
@@ -388,9 +388,9 @@ test("completion is refused beyond a bound of lost numbers", () => {
   assert.equal(statusOf(writer.replica.run({ ...COMPLETE, path: F })), "INVALID_ARGUMENT");
 });
 
-test("blockIndexIn() is the inverse of blockIdsOf(), for any lost numbers", () => {
+test("blockIndexIn() is the inverse of blockIdsOf(), for any lost numbers", async () => {
   const writer = write([0]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(12)), fc.nat(12), (numbers, blockCount) => {
       const lostSequences = numbers.sort((a, b) => a - b);
       const file: FileInode = { ...writer.file(), blockCount, lostSequences };
@@ -410,13 +410,13 @@ test("blockIndexIn() is the inverse of blockIdsOf(), for any lost numbers", () =
   );
 });
 
-test("no block gets wrong content after random losses and delays", () => {
+test("no block gets wrong content after random losses and delays", async () => {
   const block = fc.record({
     lostCount: fc.nat(2),
     fate: fc.constantFrom("committed", "committed", "committed", "late", "never"),
   });
   const how = fc.constantFrom("MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH");
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(block, { maxLength: 5 }),
       how,

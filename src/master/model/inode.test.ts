@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { idsRow, restoreRow } from "./cluster_rows.ts";
@@ -293,7 +293,7 @@ test("rows with another version, missing bytes or extra bytes are refused", () =
   }
 });
 
-test("dentryKey() sorts as (parent, bytes of the name), and gives the name back", () => {
+test("dentryKey() sorts as (parent, bytes of the name), and gives the name back", async () => {
   const name = fc.string({ minLength: 1, maxLength: 5, unit: "grapheme" });
   const entry = fc.record({ parent: fc.bigInt({ min: 0n, max: 2n ** 40n }), name });
   const compareEntries = (left: { parent: bigint; name: string }, right: typeof left) =>
@@ -302,7 +302,7 @@ test("dentryKey() sorts as (parent, bytes of the name), and gives the name back"
       : left.parent < right.parent
         ? -1
         : 1;
-  fc.assert(
+  await fc.assert(
     fc.property(entry, entry, (left, right) => {
       const keys = [left, right].map((one) => dentryKey(one.parent as InodeId, one.name));
       const [first, second] = keys as [Uint8Array, Uint8Array];

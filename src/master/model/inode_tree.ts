@@ -306,7 +306,7 @@ export class NamespaceView {
 
   /** All intents in log order, read in pages. */
   *allIntents(): Generator<{ readonly id: number; readonly row: IntentRow }> {
-    for (let afterId: number | undefined = 0; afterId !== undefined; ) {
+    for (let afterId: number | undefined = 0; afterId !== undefined;) {
       const page = this.intents(afterId, LIST_BATCH);
       yield* page;
       afterId = page[LIST_BATCH - 1]?.id;

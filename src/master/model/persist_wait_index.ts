@@ -48,7 +48,7 @@ export function hasPersistWaits(rows: KeyValueReader): boolean {
 
 /** All waits, in pages between which the caller can let other work run. */
 export function* waitPages(rows: KeyValueReader): Iterable<readonly PersistWait[]> {
-  for (let after: PersistWait | null = null; ; ) {
+  for (let after: PersistWait | null = null; ;) {
     const page: readonly PersistWait[] = waitsThrough(rows, END_OF_TIME_MS, after);
     after = page.at(-1) ?? null;
     if (after === null) return;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { InodeId } from "../../base/common/ids.ts";
 import type { Path } from "../../base/common/path.ts";
 import type { KeyValueStore } from "../../base/kv/kv.ts";
@@ -60,9 +60,9 @@ test("ttlEnds() lists TTLs that have ended, earliest first, page by page", () =>
   assert.deepEqual(names(10_000, 10, second), ["c"]);
 });
 
-test("the index is rebuilt after a build without it changed the store", () => {
+test("the index is rebuilt after a build without it changed the store", async () => {
   const life = fc.record({ isStale: fc.boolean(), rowsMax: fc.integer({ min: 1, max: 8 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(life, fc.array(fc.nat(9), { maxLength: 12 }), ({ isStale, rowsMax }, changes) => {
       const replica = new Replica();
       replica.run(INITIALIZE);

@@ -190,7 +190,7 @@ export class UsageEditor {
 
   #addAbove(parentId: InodeId, usage: Usage, sign: 1 | -1): void {
     if (isSame(usage, NOTHING)) return;
-    for (let at = parentId; at !== NO_PARENT; ) {
+    for (let at = parentId; at !== NO_PARENT;) {
       add(this.#sumsBelow(at), usage, sign);
       at = this.#inodeOf(at)?.parentId ?? NO_PARENT;
     }

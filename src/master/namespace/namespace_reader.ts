@@ -377,7 +377,7 @@ export class NamespaceReader {
 
   /** A position in a tree may be below directories that only the under store has. */
   async #loadedFrames(find: () => Frame[], freshness: Freshness): Promise<Frame[]> {
-    for (let loadedCount = 1; ; ) {
+    for (let loadedCount = 1; ;) {
       const frames = find();
       const { directoryId, afterName } = frames.at(-1) as Frame; // the top is always there
       if (frames.length <= loadedCount || afterName === null) return frames;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
 import { WorkerNetAddress as WireAddress } from "../../network/proto/gen/common.ts";
@@ -21,7 +21,7 @@ test("modes are converted to messages and back", () => {
   assert.deepEqual(modeToWire(0o750), { ownerBits: 8, groupBits: 6, otherBits: 1 });
 });
 
-test("addresses are converted to messages and back, with a node tier if they have none", () => {
+test("addresses are converted to messages and back, with a node tier if they have none", async () => {
   const word = fc.string({ minLength: 1, maxLength: 10 });
   const port = fc.nat(65_535);
   const address = fc.record({
@@ -33,7 +33,7 @@ test("addresses are converted to messages and back, with a node tier if they hav
     domainSocketPath: fc.string(),
     tiers: fc.array(fc.record({ name: word, value: word }, { noNullPrototype: true })),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(address, (given) => {
       const back = addressFromWire(WireAddress.decode(WireAddress.encode(addressToWire(given))));
       const tiers = given.tiers.length > 0 ? given.tiers : [{ name: "node", value: given.host }];

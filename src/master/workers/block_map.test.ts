@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type BlockId, blockIdOf } from "../../base/common/ids.ts";
 import { InvariantError } from "../../base/common/invariant.ts";
 import { BlockMap, type Holder } from "./block_map.ts";
@@ -47,8 +47,8 @@ const anyStep = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(fc.constant("patrol"), anyBlock, fc.nat(9), fc.nat(500)) },
 );
 
-test("a BlockMap agrees with a Map of Maps", () => {
-  fc.assert(
+test("a BlockMap agrees with a Map of Maps", async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 600 }), (steps) => {
       const map = new BlockMap();
       const holders = Array.from({ length: 10 }, () => map.newHolder());
@@ -89,8 +89,8 @@ test("a BlockMap agrees with a Map of Maps", () => {
   );
 });
 
-test("a full BlockMap with many changes agrees with a Set", () => {
-  fc.assert(
+test("a full BlockMap with many changes agrees with a Set", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1 }), (seed) => {
       const map = new BlockMap();
       const holders = [map.newHolder(), map.newHolder()] as const;

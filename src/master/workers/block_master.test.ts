@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import type { BlockId, WorkerId } from "../../base/common/ids.ts";
 import type { SoftBlockMaster } from "./block_master.ts";
@@ -25,10 +25,10 @@ import {
   TIMEOUT_MS,
 } from "./block_master_fixture.ts";
 
-test("workerIdOf() is positive, and the same on every master for the same ports and host", () => {
+test("workerIdOf() is positive, and the same on every master for the same ports and host", async () => {
   const other = new Scene().master;
   const { master } = new Scene();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ minLength: 1 }), fc.nat(65_535), (host, rpcPort) => {
       const id = master.workerIdOf(address(host, { rpcPort }));
       assert.ok(id > 0n && id < 2n ** 63n);
@@ -375,14 +375,14 @@ test("a standby knows the same from reports, and continues to free blocks when i
   assert.deepEqual(hostsOf(standby, B), ["w1"]);
 });
 
-test("two masters with the same reports agree, whatever their order", () => {
+test("two masters with the same reports agree, whatever their order", async () => {
   const anyBlock = fc.integer({ min: 1, max: 20 }).map((container) => block(container));
   const delta = fc.record({
     who: fc.nat(2),
     added: fc.array(anyBlock, { maxLength: 5 }),
     removed: fc.array(anyBlock, { maxLength: 5 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(delta, { maxLength: 40 }), (deltas) => {
       const scene = new Scene();
       const other = scene.addMaster(() => false);

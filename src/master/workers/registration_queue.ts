@@ -29,7 +29,7 @@ export class RegistrationQueue {
   }
 
   async #serve(): Promise<void> {
-    for (let tookMs = 0; this.#waiting.size > 0; ) {
+    for (let tookMs = 0; this.#waiting.size > 0;) {
       await sleep(Math.max(PAUSE.minMs, PAUSE.shareOfBatch * tookMs));
       const oldest = Math.min(...this.#waiting.keys());
       const run = this.#waiting.get(oldest);

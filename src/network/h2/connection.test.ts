@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ConnectionOptions } from "./connection.ts";
 import { ErrorCode, Flag, FrameType, frameOf } from "./frame.ts";
 import { encodeFields } from "./hpack.ts";
@@ -46,8 +46,8 @@ function answering(recorder: Recorder, lengthBytes: number): Recorder {
   return recorder;
 }
 
-test("our client and server exchange requests, bodies and trailers of any length", () => {
-  fc.assert(
+test("our client and server exchange requests, bodies and trailers of any length", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(300_000), { maxLength: 6 }), (lengths) => {
       const client = new Recorder({ role: "client" });
       const host = new Recorder();
@@ -80,7 +80,7 @@ test("our client and server exchange requests, bodies and trailers of any length
   );
 });
 
-test("receive() gives the same events however the bytes are split", () => {
+test("receive() gives the same events however the bytes are split", async () => {
   const padded = frameOf(
     FrameType.data,
     Flag.padded,
@@ -101,7 +101,7 @@ test("receive() gives the same events however the bytes are split", () => {
   };
   const whole = outcome([input]);
   assert.equal(whole.events.length, 13, whole.events.join("\n"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(input.length)), (cuts) => {
       const ends = [...cuts, input.length].sort((a, b) => a - b);
       const pieces = ends.map((end, at) => input.subarray(ends[at - 1] ?? 0, end));

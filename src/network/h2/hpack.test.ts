@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 
@@ -71,14 +71,14 @@ test("the responses in RFC 7541 C.6 are decoded with a table of 256 B, which evi
   );
 });
 
-test("the decoder reads back any fields that encodeFields() has written", () => {
+test("the decoder reads back any fields that encodeFields() has written", async () => {
   const latin1 = fc
     .uint8Array({ maxLength: 300 })
     .map((codes) => Buffer.from(codes).toString("latin1"));
   const name = fc.oneof(latin1, fc.constantFrom(":status", ":path", "content-type", "te"));
   const value = fc.oneof(latin1, fc.constantFrom("200", "/", ""));
   const field = fc.record({ name, value }, { noNullPrototype: true });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(field), (fields) => {
       const decoder = new HpackDecoder(0, 1e9);
       const decoded = { fields, isTooLong: false, validAs: null };

@@ -102,7 +102,7 @@ export type Frame = {
 
 export function framesOf(bytes: Buffer): Frame[] {
   const frames: Frame[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + FRAME_HEADER_BYTES + bytes.readUIntBE(at, 3);
     frames.push({
       type: bytes.readUInt8(at + 3),

@@ -118,7 +118,7 @@ describe("an LDAP directory", { skip: whyNoSlapd }, () => {
     const refusal = Buffer.from("300c02010278070a010204000400", "hex");
     const plain = createServer((socket) => {
       sockets.push(socket);
-      socket.on("data", (bytes) => {
+      socket.on("data", (bytes: Buffer) => {
         heard.push(bytes);
         socket.write(refusal);
       });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { DecodeError } from "../../base/common/bytes.ts";
 import type { MessageCodec } from "../rpc/service.ts";
@@ -171,9 +171,9 @@ test("codecs exist for every message of every file", () => {
   assert.ok(ALL.length > 180, `found ${ALL.length}`);
 });
 
-test("decode() gives back the encoded value, and encode() gives the same bytes as protobufjs", () => {
+test("decode() gives back the encoded value, and encode() gives the same bytes as protobufjs", async () => {
   for (const { type, codec } of ALL)
-    fc.assert(
+    await fc.assert(
       fc.property(messageArbitrary(type), (value) => {
         const bytes = codec.encode(value);
         assert.deepEqual(codec.decode(bytes), value, type.fullName);
@@ -196,10 +196,10 @@ test("encode() accepts missing repeated fields and maps, and decode() gives empt
   );
 });
 
-test("decode() of any bytes gives a value or a DecodeError, and reads nothing beyond them", () => {
+test("decode() of any bytes gives a value or a DecodeError, and reads nothing beyond them", async () => {
   const targets = ALL.filter(({ type }) => type.fieldsArray.length > 2);
   for (const { codec } of targets)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         try {
           codec.decode(bytes);
@@ -211,9 +211,9 @@ test("decode() of any bytes gives a value or a DecodeError, and reads nothing be
     );
 });
 
-test("decode() of a truncated or damaged message gives a value or a DecodeError", () => {
+test("decode() of a truncated or damaged message gives a value or a DecodeError", async () => {
   const { codec, type } = ALL.find(({ type }) => type.name === "ListStatusPResponse") as Codec;
-  fc.assert(
+  await fc.assert(
     fc.property(messageArbitrary(type), fc.nat(), fc.nat(255), (value, at, byte) => {
       const bytes = Uint8Array.from(codec.encode(value));
       if (bytes.length === 0) return;

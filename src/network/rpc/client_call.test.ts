@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RockpoolError } from "../../base/common/errors.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import { converse, Recorder } from "../h2/wire_fixture.ts";
@@ -33,8 +33,8 @@ function begun() {
   return { client, server, call, ends };
 }
 
-test("percentDecode() reads what percentEncode() wrote, and leaves other texts alone", () => {
-  fc.assert(
+test("percentDecode() reads what percentEncode() wrote, and leaves other texts alone", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "grapheme" }), (text) =>
       assert.equal(percentDecode(percentEncode(text)), text),
     ),

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Payload } from "../../data_plane/payload.ts";
@@ -21,8 +21,8 @@ after(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-test("percentEncode() gives printable ASCII that decodes to the same text", () => {
-  fc.assert(
+test("percentEncode() gives printable ASCII that decodes to the same text", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "grapheme" }), (text) => {
       const encoded = percentEncode(text);
       assert.match(encoded, /^[ -~]*$/);
@@ -39,9 +39,9 @@ test("parseTimeout() reads all units, and nothing else", () => {
     assert.equal(parseTimeout(text), null);
 });
 
-test("MessageAssembler gives the same messages, however their bytes are split", () => {
+test("MessageAssembler gives the same messages, however their bytes are split", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.nat(600)), (sent, cuts) => {
       const bytes = Buffer.concat(sent.flatMap((each) => [prefixOf(each.length), each]));
       const received: string[] = [];

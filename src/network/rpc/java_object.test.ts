@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { readJavaObject } from "./java_object.ts";
 
@@ -20,10 +20,10 @@ test("the job that Alluxio's client sends is read: a path, and the bytes of a me
   assert.deepEqual(options.fields.get("asBytes"), Uint8Array.of(8, 232, 7, 16, 1, 24, 1));
 });
 
-test("what is cut off, changed or no object is refused, and ends", () => {
+test("what is cut off, changed or no object is refused, and ends", async () => {
   for (let length = 0; length < REQUEST.length; length++)
     assert.throws(() => readJavaObject(REQUEST.subarray(0, length)), DecodeError, `${length}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(REQUEST.length - 1), fc.integer({ min: 0, max: 255 }), (at, byte) => {
       const changed = Uint8Array.from(REQUEST);
       changed[at] = byte;

@@ -91,7 +91,7 @@ class JavaReader {
    */
   #text(): string {
     let text = "";
-    for (const end = this.#u16() + this.#at; this.#at < end; ) {
+    for (const end = this.#u16() + this.#at; this.#at < end;) {
       const first = this.#u8();
       if (first < 0x80) text += String.fromCharCode(first);
       else if (first < 0xe0) text += String.fromCharCode(((first & 0x1f) << 6) | this.#more());

@@ -172,7 +172,7 @@ export class PrimaryFinder {
     const { headStartMs = HEAD_START_MS } = this.#options;
     const isFirst = index === this.#lastLeader;
     if (!isFirst) await sleepUnlessAborted(headStartMs, search.headStartOver.signal);
-    for (let pauseMs = PROBE_PAUSE_MIN_MS; !signal.aborted; ) {
+    for (let pauseMs = PROBE_PAUSE_MIN_MS; !signal.aborted;) {
       try {
         await this.#options.probe(index, signal);
         if (!signal.aborted) onYes(index);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { DEFAULT_RETRY_POLICY, Retries } from "./retry.ts";
 
@@ -12,8 +12,8 @@ test("pauseAfter() doubles from the base to the maximum", () => {
   assert.deepEqual(pauses, [50, 100, 200, 400, 800, 1600, 3000, 3000, 3000]);
 });
 
-test("pauseAfter() never lets a try begin after the budget, nor adds more than a tenth", () => {
-  fc.assert(
+test("pauseAfter() never lets a try begin after the budget, nor adds more than a tenth", async () => {
+  await fc.assert(
     fc.property(fc.nat(130_000), fc.double({ min: 0, max: 1, noNaN: true }), (nowMs, random) => {
       const retries = new Retries(DEFAULT_RETRY_POLICY, 0);
       retries.pauseAfter(unavailable, 0, 0);

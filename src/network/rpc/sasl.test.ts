@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { VERSION } from "../../base/common/version.ts";
 import {
@@ -30,8 +30,8 @@ test("parsePlain() takes authzid for the user, or authcid when it is empty", () 
     assert.throws(() => parse(bad), isRefusal, JSON.stringify(bad));
 });
 
-test("parsePlain() of any bytes gives a caller or refuses", () => {
-  fc.assert(
+test("parsePlain() of any bytes gives a caller or refuses", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       try {
         const { user, connectionUser } = parsePlain(bytes);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { AclEntry, AclEntryType } from "../../base/common/acl.ts";
 import { PAcl, PAclEntryType } from "../proto/gen/file_system_master.ts";
 import {
@@ -26,18 +26,18 @@ const inode = { owner: "alice", group: "staff" };
 /** Encodes and decodes a list, as on its way to the other side. */
 const sent = (acl: Parameters<typeof PAcl.encode>[0]) => PAcl.decode(PAcl.encode(acl));
 
-test("lists come over the wire as they are", () => {
+test("lists come over the wire as they are", async () => {
   const mode = fc.integer({ min: 0, max: 0o777 });
   const own = fc.property(mode, fc.array(entryOf(false)), (bits, entries) => {
     assert.deepEqual(aclFromWire(sent(aclToWire(inode, bits, entries))), entries);
   });
-  fc.assert(own);
+  await fc.assert(own);
   const inherited = fc.property(mode, fc.array(entryOf(true)), (bits, entries) => {
     const wire = defaultAclToWire(inode, { mode: bits, entries });
     assert.ok(wire !== undefined);
     assert.deepEqual(defaultAclFromWire(sent(wire)), { mode: bits, entries });
   });
-  fc.assert(inherited);
+  await fc.assert(inherited);
 });
 
 test("no default list is sent when there is none, and Alluxio's empty one is none", () => {

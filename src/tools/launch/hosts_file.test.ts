@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { parseHost, parseHosts } from "./hosts_file.ts";
 
@@ -55,8 +55,8 @@ test("parseHosts() reports file, line and correct format for an invalid host", (
   refused("$(reboot)", /is no name/);
 });
 
-test("parseHost() refuses text that ssh or a shell could misinterpret", () => {
-  fc.assert(
+test("parseHost() refuses text that ssh or a shell could misinterpret", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary-ascii", maxLength: 20 }), (text) => {
       try {
         const { host, user } = parseHost(text, "x");

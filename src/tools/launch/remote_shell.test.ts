@@ -4,7 +4,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { quote } from "../../base/common/quote.ts";
 import { afterArrival, remoteScript, sshTarget, sshTrouble } from "./remote_shell.ts";
 
@@ -16,11 +16,11 @@ function loggedIn(script: string, env: NodeJS.ProcessEnv = process.env) {
   return spawnSync("/bin/sh", ["-c", script], { encoding: "utf8", env });
 }
 
-test("quote() passes any word unchanged through a shell", () => {
+test("quote() passes any word unchanged through a shell", async () => {
   const word = fc
     .string({ unit: "grapheme", maxLength: 30 })
     .filter((text) => !text.includes("\0"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { minLength: 1, maxLength: 4 }), (words) => {
       const { stdout } = loggedIn(`printf '%s\\0' ${words.map(quote).join(" ")}`);
       assert.deepEqual(stdout.split("\0").slice(0, -1), words);

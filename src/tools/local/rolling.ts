@@ -56,7 +56,7 @@ class Rolling {
       `Step 1: ${masters.length} masters, ${leader.address} leads; the files are as they are on each host`,
     );
     requireAllUp(view, leader);
-    for (let next = this.#standby(leader.address); next !== null; ) {
+    for (let next = this.#standby(leader.address); next !== null;) {
       await say(`Step 2: restarting the standby ${next.name} (${next.address})`);
       await this.#restart(next);
       next = this.#standby((await this.#led()).leader.address);

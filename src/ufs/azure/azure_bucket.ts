@@ -412,7 +412,7 @@ export class AzureBucket implements ObjectBucket {
     /** Directories that come later in the order of keys than their blobs in that of names. */
     let folders: ListedKey[] = [];
     const shown = new Set<string>();
-    for (let next: string | null = ""; next !== null; ) {
+    for (let next: string | null = ""; next !== null;) {
       const page = await this.#listPage(prefix, isFlat, {
         ...(next !== "" && { continuationToken: next }),
         maxPageSize: atOnce,

@@ -86,7 +86,7 @@ export class HdfsDirectories {
   }
 
   async #modeAbove(path: string): Promise<number> {
-    for (let at = path; at.length > this.#root.length; ) {
+    for (let at = path; at.length > this.#root.length;) {
       at = at.slice(0, at.lastIndexOf("/"));
       const found = await this.#find(at);
       if (found !== null) return found.mode;

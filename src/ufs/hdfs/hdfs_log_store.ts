@@ -219,7 +219,7 @@ export class HdfsLogStore implements LogStore {
   async list(folder: string, after = ""): Promise<readonly string[]> {
     const path = this.#path(folder);
     const names: string[] = [];
-    for (let startAfter = after; ; ) {
+    for (let startAfter = after; ;) {
       const page = await orNull(pageAfter(this.#client, path, startAfter));
       if (page === null) break;
       for (const [name, status] of page.statuses) {

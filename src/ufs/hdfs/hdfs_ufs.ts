@@ -187,7 +187,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
    * @returns false when the path is not a directory
    */
   async #listAll(clean: string, take: TakePiece): Promise<boolean> {
-    for (let startAfter = ""; ; ) {
+    for (let startAfter = ""; ;) {
       const page = await orNothing(() => this.#pages.after(clean, startAfter));
       if (page === null) return false;
       await this.#folder.noteSeen();

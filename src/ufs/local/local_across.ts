@@ -110,7 +110,7 @@ async function copy(
 /** The bytes of a file. Each piece is valid until the next one is asked for. */
 async function* piecesOf(reader: UfsReader): AsyncGenerator<Buffer> {
   const piece = Buffer.allocUnsafe(PIECE_BYTES);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const count = await reader.read(piece, at);
     if (count === 0) return;
     yield piece.subarray(0, count);
@@ -131,7 +131,7 @@ async function haveSameBytes(
       let at = 0;
       for await (const piece of piecesOf(reader)) {
         const same = Buffer.allocUnsafe(piece.length);
-        for (let read = 0; read < piece.length; ) {
+        for (let read = 0; read < piece.length;) {
           const count = await other.read(same.subarray(read), at + read);
           if (count === 0) return false;
           read += count;

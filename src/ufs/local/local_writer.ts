@@ -49,7 +49,7 @@ export class LocalWriter implements UfsWriter {
   async write(bytes: Uint8Array): Promise<void> {
     const { handle, path } = this.#file;
     await told("write", path, async () => {
-      for (let at = 0; at < bytes.length; )
+      for (let at = 0; at < bytes.length;)
         at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
       this.#unsyncedBytes += bytes.length;
       const isDue = this.#unsyncedBytes >= SYNC_BYTES && this.#syncing === null;

@@ -526,7 +526,7 @@ export class S3DirectoryRename {
     let attempts = 0;
     const marked = this.#mark();
     const passed = new Versions();
-    for (let after = ""; ; ) {
+    for (let after = ""; ;) {
       const [listed] = await Promise.all([this.#listAfter(after, passed), marked]);
       const last = listed.at(-1);
       const objects: ListedKey[] = [];

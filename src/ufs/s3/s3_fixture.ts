@@ -10,14 +10,7 @@ import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
 
 export type Fate =
-  | "done"
-  | "lost"
-  | "doneAndLost"
-  | "conflict"
-  | "busy"
-  | "denied"
-  | "damaged"
-  | "lostAndDoneLater";
+  "done" | "lost" | "doneAndLost" | "conflict" | "busy" | "denied" | "damaged" | "lostAndDoneLater";
 type Refusal = { readonly status: number; readonly code: string; readonly region?: string };
 type Stored = {
   readonly bytes: Buffer;

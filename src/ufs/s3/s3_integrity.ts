@@ -93,7 +93,7 @@ export class BodyIntegrity {
   ): Promise<R> {
     const body = bytes instanceof UploadBody ? bytes : UploadBody.of(bytes);
     const first = this.#firstWay(body);
-    for (let way = first, refusal = ""; ; ) {
+    for (let way = first, refusal = ""; ;) {
       const attempt = new Attempt(body, way);
       try {
         const result = await send(await attempt.fields(), (command) => attempt.prepare(command));

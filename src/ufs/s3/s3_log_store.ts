@@ -167,7 +167,7 @@ function isNothing(error: unknown): boolean {
 
 async function readAll(file: FileHandle, positionBytes: number, count: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(count);
-  for (let at = 0; at < count; ) {
+  for (let at = 0; at < count;) {
     const { bytesRead } = await file.read(bytes, at, count - at, positionBytes + at);
     if (bytesRead === 0)
       throw new RockpoolError("DATA_LOSS", "A file became shorter while it was copied", "");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { S3TreeLister } from "./s3_tree_listing.ts";
 
 /** A bucket with these keys in this order. One that cannot seek sends the pages before `after`. */
@@ -33,7 +33,7 @@ test("each directory of a flat listing has exactly its children, for any keys an
   );
   const store = fc.record({ pageKeys: fc.integer({ min: 1, max: 20 }), canSeek: fc.boolean() });
   return fc.assert(
-    fc.asyncProperty(keys, first, store, async (keys, first, store) => {
+    fc.property(keys, first, store, async (keys, first, store) => {
       const below = (prefix: string) =>
         keys.filter((one) => one.startsWith(prefix) && one > prefix);
       const found = await new S3TreeLister(bucketOf(keys, store)).list({ top: "", first });

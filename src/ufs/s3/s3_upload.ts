@@ -135,7 +135,7 @@ export class S3Writer implements UfsWriter {
   }
 
   async write(bytes: Uint8Array, crcs: Uint32Array | null = null): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#failure !== null) throw this.#failure.error;
       if (this.#body.length === this.#partBytes) await this.#send();
       using piece = Payload.of(bytes, crcs).slice(at, at + this.#partBytes - this.#body.length);

@@ -40,7 +40,7 @@ export class UploadBody {
       this.#endShort();
       this.#pieces.push(Object.assign(dataPlane().pool.keep(bytes), { crcs }));
     } else
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += this.#short.add(bytes.subarray(at));
         if (this.#short.isFull) this.#endShort();
       }
@@ -76,7 +76,8 @@ export class UploadBody {
   async sha256(): Promise<string> {
     const thread = dataPlane().nextThread();
     if (thread !== null) return thread.run(SHA_256, this.pieces);
-    return Buffer.from(await subtle.digest("SHA-256", this.flat())).toString("hex");
+    const bytes = this.flat() as Buffer<ArrayBuffer>; // only data threads share memory
+    return Buffer.from(await subtle.digest("SHA-256", bytes)).toString("hex");
   }
 
   release(): void {

@@ -320,7 +320,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
 
 /** Reads and drops the first bytes of a stream. */
 async function skip(stream: Readable, bytes: number): Promise<void> {
-  for (let left = bytes; left > 0; ) {
+  for (let left = bytes; left > 0;) {
     const chunk: Buffer | null = stream.read();
     if (chunk !== null) {
       if (chunk.length > left) stream.unshift(chunk.subarray(left));

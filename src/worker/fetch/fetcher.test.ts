@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES as MiB, PAGE_BYTES } from "../../base/common/limits.ts";
@@ -268,7 +268,7 @@ const numRuns = Number(process.env["ROCKPOOL_FETCH_RUNS"] ?? 6);
 test("concurrent reads and loads of any ranges fetch each byte once", () =>
   withStore(async ({ read, load, store }) => {
     let file = 0;
-    const property = fc.asyncProperty(steps, async (all) => {
+    const property = fc.property(steps, async (all) => {
       file++;
       await Promise.all(all.map((step) => (step.kind === "load" ? load : read)({ ...step, file })));
       for (const block of [0, 1, 2]) await load({ file, block });
@@ -297,7 +297,7 @@ test("with failing ranges, little memory and eviction, bytes are right and no sp
         free,
         uncached: (part: Part) => read({ ...part, noCache: true }),
       };
-      const property = fc.asyncProperty(steps, async (all) => {
+      const property = fc.property(steps, async (all) => {
         const run = (step: (typeof all)[number]) =>
           actions[step.kind](step).catch((error: unknown) => {
             const isFull = step.kind === "load" && isRockpoolError(error, "RESOURCE_EXHAUSTED");

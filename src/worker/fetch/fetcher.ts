@@ -247,7 +247,7 @@ export class Fetcher {
       await Promise.all(running.map(({ settled }) => settled));
       throw error;
     };
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       at = this.cachedEnd(block, { startBytes: at, endBytes: block.lengthBytes });
       if (at >= block.lengthBytes) break;
       const extent =

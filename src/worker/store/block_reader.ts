@@ -103,7 +103,7 @@ export class BlockReader {
   /** The verified bytes of a range, as far as the block has them. The consumer releases each. */
   async *pieces(startBytes = 0, wantedEnd = Infinity): AsyncGenerator<Payload, void, undefined> {
     const endBytes = Math.min(wantedEnd, this.lengthBytes);
-    for (let at = startBytes; at < endBytes; ) {
+    for (let at = startBytes; at < endBytes;) {
       const piece = await this.read(at, endBytes - at);
       at += piece.length;
       yield piece;

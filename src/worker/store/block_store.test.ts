@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { fileIdOfBlock } from "../../base/common/ids.ts";
@@ -58,7 +58,7 @@ test("append() takes pieces of any size", () =>
     const store = await open(folder);
     let block = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.integer({ min: 0, max: 200_000 }), { maxLength: 8 }),
         async (cuts) => {
           const bytes = pattern(
@@ -156,7 +156,7 @@ test("a block with a flipped bit in its data or side file is not delivered, and 
   inFolder(async (folder) => {
     const bytes = pattern(2 * PAGE_BYTES + 100, 3);
     await fc.assert(
-      fc.asyncProperty(fc.boolean(), fc.nat(), async (isSide, where) => {
+      fc.property(fc.boolean(), fc.nat(), async (isSide, where) => {
         const store = await open(folder);
         await write(store, id(1), bytes);
         const path = isSide ? sideFile(folder, id(1)) : dataFile(folder, id(1));
@@ -180,7 +180,7 @@ test("start-up after a crash: whole blocks are read, damaged ones wait for the m
   inFolder(async (folder) => {
     const bytes = pattern(PAGE_BYTES + 100, 5);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.constantFrom("whole", "cutData", "cutSide", "noSide", "noData"), {
           minLength: 1,
           maxLength: 6,

@@ -220,7 +220,7 @@ export class BlockWriter {
       })
       .finally(() => {
         payload.release();
-        this.#inFlight.splice(this.#inFlight.indexOf(written), 1);
+        void this.#inFlight.splice(this.#inFlight.indexOf(written), 1);
       });
     this.#inFlight.push(written);
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/common/bytes.ts";
 import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
@@ -15,8 +15,8 @@ import {
 
 const { kernel } = dataPlane();
 
-test("PageChecksumBuilder gives the same checksums however the bytes are cut", () => {
-  fc.assert(
+test("PageChecksumBuilder gives the same checksums however the bytes are cut", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 150_000 }), { maxLength: 6 }),
       fc.integer({ min: 1, max: 255 }),
@@ -61,12 +61,12 @@ test("decodePageChecksums() refuses every flipped bit and every cut of a side fi
     assert.throws(() => decodePageChecksums(bytes.subarray(0, length)), DecodeError);
 });
 
-test("firstDamagedPage() finds the page of any flipped bit", () => {
+test("firstDamagedPage() finds the page of any flipped bit", async () => {
   const lengthBytes = 3 * PAGE_BYTES + 17;
   const block = Buffer.alloc(lengthBytes).map((_, at) => at * 31);
   const checksums = { blockId: 1n, lengthBytes, crcs: kernel.pageCrcs(block) };
   assert.equal(firstDamagedPage(checksums, 1, checksums.crcs.slice(1)), -1);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: lengthBytes * 8 - 1 }), (bit) => {
       const found = kernel.pageCrcs(
         block.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
@@ -224,8 +224,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   }),
 );
 
-test("after any steps the quotas balance, keep the quota, and have evicted no used or pinned block", () => {
-  fc.assert(
+test("after any steps the quotas balance, keep the quota, and have evicted no used or pinned block", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 20, max: 100 }), { minLength: 1, maxLength: 3 }),
       fc.array(step, { maxLength: 80 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { BlockId } from "../../base/common/ids.ts";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry } from "./block_entry.ts";
@@ -236,8 +236,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant("close" as const), directory: fc.nat(20) }),
 );
 
-test("after any steps and moves the quotas hold and balance, and no needed block is gone", () => {
-  fc.assert(
+test("after any steps and moves the quotas hold and balance, and no needed block is gone", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.array(fc.integer({ min: 20, max: 100 }), { minLength: 1, maxLength: 2 }), {
         minLength: 1,

@@ -147,7 +147,7 @@ test("a block that is removed stays for its reader, and one that is given up lea
   withSmallCache(async (fixture) => {
     const { channel, worker } = fixture;
     await writeBlock(channel, COMMAND, bytes);
-    const opened = await worker.openBlock(blockId);
+    const opened = (await worker.openBlock(blockId)) ?? assert.fail("the block is missing");
     await channel.unary(BlockWorker.methods.RemoveBlock, { blockId });
     const call = await channel.bidi(writeBlockShape);
     call.send({ command: { ...COMMAND, id: blockIdOf(2n, 0) } });
@@ -156,7 +156,6 @@ test("a block that is removed stays for its reader, and one that is given up lea
     await until(() => hidden(fixture).length === 2);
     call.cancel();
     await until(() => readdirSync(join(fixture.blocksFolder, "overflow")).length === 1);
-    assert.ok(opened);
     for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
       using chunk = await opened.read(at, CHUNK_BYTES);
       assert.ok(chunk.bytes.equals(bytes.subarray(at, at + CHUNK_BYTES)));

@@ -74,7 +74,7 @@ test("files and blocks of a store that hangs do not hold up those of another one
       await persist(1n, `file://${ufsFolder}/.tmp`);
       await writeFile(`${ufsFolder}/file`, "hello");
       await cache(99n << 24n, 1n, `file://${ufsFolder}/file`);
-      for (let isOver = false; !isOver; ) {
+      for (let isOver = false; !isOver;) {
         for (const release of releases.splice(0)) release();
         isOver = await Promise.race([
           ended.then(() => true),

@@ -84,7 +84,7 @@ async function* fromStore(deps: WholeBlockDeps, blockId: BlockId, span: Span): P
   const promisedBytes = span.endBytes;
   const uncached = coldBlockOf(blockId, { ...place, noCache: true }, promisedBytes);
   const block = { ...uncached, nextRouting: Routing.DIRECT };
-  for (let { startBytes } = span; startBytes < promisedBytes; ) {
+  for (let { startBytes } = span; startBytes < promisedBytes;) {
     const endBytes = Math.min(promisedBytes, startBytes + CHUNK_BYTES);
     const demand = { startBytes, endBytes, promisedBytes, firstBytes: 0 };
     const { pieces } = await fetcher.read(block, demand);

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The first Hadoop that runs on Java 25. -->
+<!-- The latest Hadoop. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>rockpool</groupId>
@@ -9,7 +9,7 @@
     <dependency>
       <groupId>org.apache.hadoop</groupId>
       <artifactId>hadoop-client-runtime</artifactId>
-      <version>3.4.3</version>
+      <version>3.5.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -9,7 +9,7 @@
     <dependency>
       <groupId>org.apache.hadoop</groupId>
       <artifactId>hadoop-minikdc</artifactId>
-      <version>3.3.6</version>
+      <version>3.5.0</version>
     </dependency>
   </dependencies>
 </project>

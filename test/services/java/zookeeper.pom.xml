@@ -9,7 +9,7 @@
     <dependency>
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper</artifactId>
-      <version>3.8.4</version>
+      <version>3.9.6</version>
     </dependency>
     <!-- ZooKeeper calls these two "provided", and does not start without them. -->
     <dependency>

@@ -26,7 +26,7 @@ async function fillTier(
   const id = FIRST_BLOCK + BigInt(machine().timing.below(2 ** 16));
   stream.send({ command: { type: RequestType.ALLUXIO_BLOCK, id, tier, spaceToReserve: 1 } });
   // A request that cannot be met evicts nothing, so they get ever smaller.
-  for (let leftBytes = bytes; leftBytes > 0; ) {
+  for (let leftBytes = bytes; leftBytes > 0;) {
     const data = Buffer.alloc(Math.min(leftBytes, Math.max(256, Math.floor(share * leftBytes))));
     stream.send({ chunk: { data } });
     leftBytes -= data.length;

@@ -8,7 +8,7 @@ import type { Scenario } from "./scenario.ts";
 async function minimal<T>(items: readonly T[], fails: (items: readonly T[]) => Promise<boolean>) {
   let kept = items;
   for (let length = Math.max(1, items.length - 1); length >= 1; length >>= 1)
-    for (let at = 0; at + length <= kept.length; ) {
+    for (let at = 0; at + length <= kept.length;) {
       const fewer = kept.toSpliced(at, length);
       if (await fails(fewer)) kept = fewer;
       else at += length;

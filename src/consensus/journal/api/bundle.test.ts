@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../base/common/bytes.ts";
 import { APPLY_BYTES_MAX, APPLY_ENTRIES_MAX } from "../../../base/common/limits.ts";
 import { bundle, commandCount, unbundle } from "./bundle.ts";
@@ -12,8 +12,8 @@ const command = fc.oneof(
   { weight: 1, arbitrary: fc.nat(2 * APPLY_BYTES_MAX).map((length) => new Uint8Array(length)) },
 );
 
-test("unbundle() returns the commands of bundle() in order; each entry fits into one transaction", () => {
-  fc.assert(
+test("unbundle() returns the commands of bundle() in order; each entry fits into one transaction", async () => {
+  await fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 600 }), (commands) => {
       const { packed, ends } = bundle(commands);
       const payloads = unpack(packed);
@@ -32,13 +32,13 @@ test("unbundle() returns the commands of bundle() in order; each entry fits into
   );
 });
 
-test("unbundle() accepts only complete payloads, whatever the bytes", () => {
+test("unbundle() accepts only complete payloads, whatever the bytes", async () => {
   const [payload] = unpack(bundle([Uint8Array.of(1, 2, 3), new Uint8Array(0)]).packed);
   assert.ok(payload !== undefined);
   for (let length = 0; length < payload.length; length++)
     assert.throws(() => unbundle(payload.subarray(0, length)), DecodeError);
   assert.throws(() => unbundle(Uint8Array.of(...payload, 0)), DecodeError);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       try {
         unbundle(bytes);

@@ -25,7 +25,7 @@ export function bundle(commands: readonly Uint8Array[]): Bundles {
   const ends: number[] = [];
   const sizes: number[] = [];
   let totalBytes = 0;
-  for (let from = 0; from < commands.length; ) {
+  for (let from = 0; from < commands.length;) {
     const end = endOfBundle(commands, from);
     let sizeBytes = COUNT_BYTES;
     for (let at = from; at < end; at++) sizeBytes += LENGTH_BYTES + (commands[at]?.length ?? 0);

@@ -39,7 +39,7 @@ export function flattenFromThread(messages: readonly FromThread[]): Flat<FromThr
 }
 
 export function receiveToThread(flat: Flat<ToThread>, receive: (message: ToThread) => void): void {
-  for (const values = new Values(flat); !values.isAtEnd; ) {
+  for (const values = new Values(flat); !values.isAtEnd;) {
     const tag = values.head();
     if (typeof tag !== "number") receive(tag);
     else if (tag === TO.read)
@@ -61,7 +61,7 @@ export function receiveFromThread(
   flat: Flat<FromThread>,
   receive: (message: FromThread) => void,
 ): void {
-  for (const values = new Values(flat); !values.isAtEnd; ) {
+  for (const values = new Values(flat); !values.isAtEnd;) {
     const tag = values.head();
     if (typeof tag !== "number") receive(tag);
     else if (tag === FROM.readReady)

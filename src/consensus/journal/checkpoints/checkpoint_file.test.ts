@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../base/common/bytes.ts";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { MemberId } from "../../../base/common/ids.ts";
@@ -80,7 +80,7 @@ test("verifyCheckpoint() refuses a file with any byte changed, cut off or added"
   await refused(new Uint8Array([...bytes, 0]), "one byte more");
 });
 
-test("decodeFooter() and decodeManifest() give a value or a DecodeError, whatever the bytes", () => {
+test("decodeFooter() and decodeManifest() give a value or a DecodeError, whatever the bytes", async () => {
   const manifest: Manifest = { groupId: GROUP, snapshot, imageBytes: 3, crcs: [9] };
   const seal = encodeSeal(manifest, crc32c);
   const soundFooter = decodeFooter(seal.subarray(-FOOTER_BYTES), crc32c);
@@ -91,7 +91,7 @@ test("decodeFooter() and decodeManifest() give a value or a DecodeError, whateve
       assert.ok(error instanceof DecodeError, String(error));
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       expectDecode(() => decodeFooter(bytes, crc32c));
       const footer = seal.slice(-FOOTER_BYTES);

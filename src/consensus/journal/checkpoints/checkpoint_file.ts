@@ -211,7 +211,7 @@ async function readExactly(
 async function crcsOf(file: JournalFile, imageBytes: number, crc32c: Crc32c): Promise<number[]> {
   const crcs: number[] = [];
   const slice = new Uint8Array(SLICE_BYTES);
-  for (let at = 0; at < imageBytes; ) {
+  for (let at = 0; at < imageBytes;) {
     const lengthBytes = Math.min(SLICE_BYTES, imageBytes - at);
     const part = slice.subarray(0, lengthBytes);
     if ((await file.read(part, at)) !== lengthBytes) throw new DecodeError("It ends early");

@@ -335,7 +335,7 @@ export class CheckpointStore {
     isWanted: () => boolean,
   ): Promise<void> {
     let isSpaceKnown = false;
-    for (let offsetBytes = file.sizeSync(); ; ) {
+    for (let offsetBytes = file.sizeSync(); ;) {
       if (!isWanted())
         throw new RockpoolError("CANCELLED", `The checkpoint of entry ${index} is not wanted now`);
       const position = { index, term };
@@ -408,7 +408,7 @@ export class CheckpointStore {
 async function rewrite(file: JournalFile): Promise<void> {
   const sizeBytes = file.sizeSync();
   const bytes = new Uint8Array(Math.min(CHUNK_BYTES, sizeBytes));
-  for (let at = 0; at < sizeBytes; ) {
+  for (let at = 0; at < sizeBytes;) {
     const count = await file.read(bytes.subarray(0, Math.min(bytes.length, sizeBytes - at)), at);
     if (count === 0) return;
     await writeFully(file, bytes.subarray(0, count), at);

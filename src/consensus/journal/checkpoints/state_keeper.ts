@@ -253,7 +253,7 @@ export class StateKeeper {
   async restore(position: StatePosition): Promise<StatePosition> {
     const { store, onEvent } = this.#options;
     this.applied(position.index);
-    for (let before = Number.POSITIVE_INFINITY; ; ) {
+    for (let before = Number.POSITIVE_INFINITY; ;) {
       const checkpoint = await store.newestSound(position.index, before);
       if (checkpoint === null) return position;
       try {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX } from "../../../base/common/limits.ts";
 import { crc32c } from "../../../base/kernels/fallback.ts";
@@ -67,8 +67,8 @@ function sizesOf(records: readonly BatchRecord[]) {
   return { recordCount: records.length, bodyBytes: batchBytes(bytes) - BATCH_HEAD_BYTES };
 }
 
-test("both cores encode a batch to the same bytes, and find the same damage in it", () => {
-  fc.assert(
+test("both cores encode a batch to the same bytes, and find the same damage in it", async () => {
+  await fc.assert(
     fc.property(orLargest(fc.oneof(entry, truncation)), head, fc.nat(), (records, fields, flip) => {
       const whole = { ...fields, ...sizesOf(records) };
       const actual = wasm.encodeBatch(records, whole);
@@ -85,8 +85,8 @@ test("both cores encode a batch to the same bytes, and find the same damage in i
   );
 });
 
-test("both cores encode entries for a peer to the same bytes, which last until released", () => {
-  fc.assert(
+test("both cores encode entries for a peer to the same bytes, which last until released", async () => {
+  await fc.assert(
     fc.property(fc.array(append, { maxLength: 3 }), fc.nat(2 ** 40), (messages, sequence) => {
       const frames = messages.map((message) => ({
         message,
@@ -104,8 +104,8 @@ test("both cores encode entries for a peer to the same bytes, which last until r
   );
 });
 
-test("frames that no socket takes exhaust the memory only until they are released", () => {
-  const [sample] = fc.sample(append, 1);
+test("frames that no socket takes exhaust the memory only until they are released", async () => {
+  const [sample] = await fc.sample(append, { numRuns: 1 });
   assert.ok(sample !== undefined);
   const message = { ...sample, entries: [command(ENTRY_BYTES_MAX)] };
   const codec = new WasmCodec(compileJournalKernel());

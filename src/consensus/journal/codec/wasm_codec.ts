@@ -107,7 +107,7 @@ export class WasmCodec implements BatchCodec, AppendEncoder {
   verifyRecords(bytes: Uint8Array): number {
     const lengthBytes = Math.min(bytes.length, REGION_BYTES);
     this.memory.set(bytes.subarray(0, lengthBytes), SCANNED);
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const passed = this.#kernel.scanRecords(SCANNED + at, lengthBytes - at, SCANNED_RECORDS_MAX);
       at += passed;
       if (passed === 0 || at === lengthBytes) return at;

@@ -23,7 +23,7 @@ async function diskThread(): Promise<DiskThread> {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     loader: { ".wasm": "binary" },
     logLevel: "silent",
   });

@@ -177,7 +177,7 @@ type Failure = { readonly code: string; readonly message: string };
 /** The loop of the disk's thread; it never ends. */
 export function serveDisk(shared: DiskWorkerData): never {
   const { control } = shared;
-  for (let done = 0; ; ) {
+  for (let done = 0; ;) {
     while (Atomics.load(control, ASKED) === done) Atomics.wait(control, ASKED, done);
     const beganMs = performance.now();
     Atomics.store(control, OUTCOME, doJob(shared));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EntryIndex, placeOf, splitPlace } from "./entry_index.ts";
 
 type Step =
@@ -18,8 +18,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant("durable" as const), share: fc.nat(100) }),
 );
 
-test("EntryIndex knows every term, and keeps new and non-durable entries", () => {
-  fc.assert(
+test("EntryIndex knows every term, and keeps new and non-durable entries", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 50 }),
       fc.array(step, { maxLength: 60 }),

@@ -146,7 +146,7 @@ export class EntryIndex {
    */
   lastBefore(sequence: number, through: LogIndex): LogIndex {
     let low = this.#firstIndex - 1;
-    for (let high = through; low < high; ) {
+    for (let high = through; low < high;) {
       const middle = Math.ceil((low + high) / 2);
       if (splitPlace(this.placeAt(middle)).sequence < sequence) low = middle;
       else high = middle - 1;

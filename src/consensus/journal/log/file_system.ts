@@ -205,7 +205,7 @@ function withDescriptor(path: string, flags: string, act: (descriptor: number) =
 
 function replaceFileSync(path: string, bytes: Uint8Array): void {
   const fill = (descriptor: number) => {
-    for (let done = 0; done < bytes.length; ) done += writeSync(descriptor, bytes, done);
+    for (let done = 0; done < bytes.length;) done += writeSync(descriptor, bytes, done);
     fsyncSync(descriptor);
   };
   namingFullDisk(path, () => withDescriptor(`${path}.new`, "w", fill));
@@ -265,7 +265,7 @@ export async function writeFully(
 
 /** As `writeFully`, but blocks the thread. */
 export function writeFullySync(descriptor: number, bytes: Uint8Array, positionBytes: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += progress(writeSync(descriptor, bytes, done, bytes.length - done, positionBytes + done));
 }
 

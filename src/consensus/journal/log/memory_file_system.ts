@@ -258,7 +258,7 @@ export class MemoryFileSystem implements JournalFileSystem {
     const beside = `${path}.new`;
     this.#meet(beside);
     const file = this.#make(beside);
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += this.#write(beside, file, bytes.subarray(done), done);
     const sectors = [...file.dirty];
     this.#meet(beside);

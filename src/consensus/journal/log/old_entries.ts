@@ -80,7 +80,7 @@ export class OldEntries {
     invariant(to <= this.#index.lastIndex + 1, "entries after the last are not asked for");
     const found: Entry[] = [];
     let bytes = 0;
-    for (let index = from; index < to; ) {
+    for (let index = from; index < to;) {
       const held = this.#index.held(index);
       const some = held !== undefined ? [held] : this.read(index, to);
       for (const entry of some) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../base/common/bytes.ts";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { openFallbackKernels } from "../../../base/kernels/fallback.ts";
@@ -92,8 +92,8 @@ const descriptor: fc.Arbitrary<BatchDescriptor> = fields({
   hardState,
 });
 
-test("readRecord() gives back what writeRecord() wrote, one after the other", () => {
-  fc.assert(
+test("readRecord() gives back what writeRecord() wrote, one after the other", async () => {
+  await fc.assert(
     fc.property(fc.array(record, { maxLength: 10 }), (records) => {
       const bytes = new Uint8Array(records.reduce((sum, each) => sum + recordBytes(each), 0));
       let end = 0;
@@ -109,8 +109,8 @@ test("readRecord() gives back what writeRecord() wrote, one after the other", ()
   );
 });
 
-test("readRecord() refuses a record with any bit changed, and one that is cut off", () => {
-  fc.assert(
+test("readRecord() refuses a record with any bit changed, and one that is cut off", async () => {
+  await fc.assert(
     fc.property(record, fc.nat(), fc.nat(7), (each, place, bit) => {
       const bytes = new Uint8Array(recordBytes(each));
       writeRecord(bytes, 0, each, crc32c);
@@ -122,8 +122,8 @@ test("readRecord() refuses a record with any bit changed, and one that is cut of
   );
 });
 
-test("readRecord() only throws DecodeErrors, whatever the bytes", () => {
-  fc.assert(
+test("readRecord() only throws DecodeErrors, whatever the bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), fc.boolean(), (bytes, isChained) => {
       try {
         readRecord(bytes, 0, crc32c, isChained ? "chained" : "crc");
@@ -134,8 +134,8 @@ test("readRecord() only throws DecodeErrors, whatever the bytes", () => {
   );
 });
 
-test("identities and descriptors can be read back, but not after any change of a bit", () => {
-  fc.assert(
+test("identities and descriptors can be read back, but not after any change of a bit", async () => {
+  await fc.assert(
     fc.property(identity, descriptor, fc.nat(71 * 8), (one, other, bit) => {
       const page = encodeIdentity(one, crc32c);
       assert.equal(page.length, WAL_PAGE_BYTES);

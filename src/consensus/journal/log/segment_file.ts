@@ -206,7 +206,7 @@ export function scanBatches(
     const batch = readWholeBatch(segment, at, head, crc32c);
     if (batch === null) break;
     const view = viewOf(batch);
-    for (let next = BATCH_HEAD_BYTES; next < batch.length; ) {
+    for (let next = BATCH_HEAD_BYTES; next < batch.length;) {
       const found = readSound(batch, view, next, at, path, crc32c);
       if (found.record.kind !== "pad") visit.record(found.record, at + next);
       next += found.sizeBytes;

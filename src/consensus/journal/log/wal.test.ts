@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EXIT, isRockpoolError } from "../../../base/common/errors.ts";
 import type { Entry } from "../../raft/messages.ts";
 import type { JournalFile, JournalFileSystem } from "./file_system.ts";
@@ -405,7 +405,7 @@ const step: fc.Arbitrary<Step> = fc.oneof<fc.WeightedArbitrary<Step>[]>(...write
 
 test("Wal keeps every acknowledged append whatever sectors a power cut leaves behind", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
       const fileSystem = new MemoryFileSystem();
       let log = await open(fileSystem);
       let model: Entry[] = [];

@@ -3,7 +3,7 @@
  * entries.
  * @module
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { openFallbackKernels } from "../../../base/kernels/fallback.ts";
 import { nodeWorld } from "../../../base/world/node_world.ts";

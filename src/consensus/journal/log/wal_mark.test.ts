@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { crc32c } from "./wal_fixture.ts";
 import { decodeMark, encodeMark, isAtLeast, mergeStates, type WalMark } from "./wal_mark.ts";
@@ -25,8 +25,8 @@ const mark: fc.Arbitrary<WalMark> = fields({
   hardState,
 });
 
-test("a mark can be read back, but not after any change of a bit", () => {
-  fc.assert(
+test("a mark can be read back, but not after any change of a bit", async () => {
+  await fc.assert(
     fc.property(mark, fc.nat(), (one, bit) => {
       const bytes = encodeMark(one, crc32c);
       assert.deepEqual(decodeMark(bytes, crc32c), one);
@@ -38,8 +38,8 @@ test("a mark can be read back, but not after any change of a bit", () => {
   );
 });
 
-test("mergeStates() never forgets a term or a vote, whichever comes first", () => {
-  fc.assert(
+test("mergeStates() never forgets a term or a vote, whichever comes first", async () => {
+  await fc.assert(
     fc.property(hardState, hardState, (one, other) => {
       const merged = mergeStates(one, other);
       assert.equal(merged.term, Math.max(one.term, other.term));

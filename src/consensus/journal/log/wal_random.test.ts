@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { Position } from "../../raft/messages.ts";
 import { verifyJournal } from "../tools/verify_journal.ts";
@@ -102,7 +102,7 @@ async function grown(each: readonly Step[], cutSeed: number | null) {
 
 test("Wal gives back what was acknowledged after any steps and a power cut", async () => {
   await fc.assert(
-    fc.asyncProperty(steps, fc.nat(), async (each, seed) => {
+    fc.property(steps, fc.nat(), async (each, seed) => {
       const { fileSystem, model } = await grown(each, seed);
       const { wal, events } = await open(fileSystem, { membership: THREE });
       assert.deepEqual(all(wal), model.entries);
@@ -134,7 +134,7 @@ const rotten = fc.array(fc.tuple(fc.nat(), fc.nat(511)), { minLength: 1, maxLeng
 test("Wal, after any steps and rot, is faithful or says what is damaged: never silently shorter", async () => {
   let damagedCount = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       steps,
       rotten,
       fc.constantFrom("alone", "three", "state"),

@@ -8,8 +8,7 @@ import type { BatchItem } from "./batch_chain.ts";
 import { RECORD_HEADER_BYTES } from "./record.ts";
 
 type QueueItem =
-  | BatchItem
-  | { readonly kind: "done"; readonly done: () => void; readonly mustWrite: boolean };
+  BatchItem | { readonly kind: "done"; readonly done: () => void; readonly mustWrite: boolean };
 
 export type Batch = {
   readonly items: readonly BatchItem[];

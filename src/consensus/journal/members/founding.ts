@@ -28,8 +28,7 @@ import type { Answer, Greeting } from "../api/peer_transport.ts";
 export type Acquaintance = Answer["knownAs"];
 
 export type Decision =
-  | { readonly standing: "founder" }
-  | { readonly standing: "joiner"; readonly groupId: bigint };
+  { readonly standing: "founder" } | { readonly standing: "joiner"; readonly groupId: bigint };
 
 /**
  * Time from the greeting of a quorum. It is longer than a restart takes, and shorter than starting

@@ -48,7 +48,7 @@ export class CheckpointClient {
     const reader = new FrameReader(options.crc32c, FRAME_BYTES_MAX);
     this.#socket = dial({ ...hostAndPort(options.address), noDelay: true }, options.tls);
     this.#socket.on("connect", () => this.#write({ kind: "hello", hello: options.hello }));
-    this.#socket.on("data", (chunk) => {
+    this.#socket.on("data", (chunk: Buffer) => {
       try {
         for (const frame of reader.push(chunk)) this.#onFrame(frame);
       } catch (error) {

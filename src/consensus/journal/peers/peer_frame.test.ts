@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../base/common/bytes.ts";
 import type { MemberId } from "../../../base/common/ids.ts";
 import { openFallbackKernels } from "../../../base/kernels/fallback.ts";
@@ -132,18 +132,18 @@ function readAll(bytes: Uint8Array, cuts: readonly number[], bytesMax = FRAME_BY
   return frames;
 }
 
-test("FrameReader returns every frame, however the stream is split", () => {
+test("FrameReader returns every frame, however the stream is split", async () => {
   const bytes = stream(FRAMES);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(), { maxLength: 40 }), (cuts) => {
       assert.deepEqual(readAll(bytes, cuts), FRAMES);
     }),
   );
 });
 
-test("FrameReader refuses a stream with any bit changed", () => {
+test("FrameReader refuses a stream with any bit changed", async () => {
   const bytes = stream(FRAMES);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length * 8 - 1), (bit) => {
       const changed = bytes.slice();
       changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -160,8 +160,8 @@ test("FrameReader refuses a stream with any bit changed", () => {
   );
 });
 
-test("FrameReader only throws DecodeErrors, whatever the bytes", () => {
-  fc.assert(
+test("FrameReader only throws DecodeErrors, whatever the bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (body) => {
       // With a valid header, so that the bytes reach the decoders.
       const frame = encodeFrame({ kind: "ping" }, 1, crc32c);

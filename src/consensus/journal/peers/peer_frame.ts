@@ -288,7 +288,7 @@ export class FrameReader {
    * @throws DecodeError when the stream is malformed; the reader cannot be used after that
    */
   *push(chunk: Uint8Array): Generator<Frame> {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const part = this.#body ?? this.#header;
       const count = Math.min(part.length - this.#filledBytes, chunk.length - at);
       part.set(new Uint8Array(chunk.buffer, chunk.byteOffset + at, count), this.#filledBytes);

@@ -184,7 +184,7 @@ export class PeerLink {
     socket.on("connect", () =>
       this.#write(socket, { kind: "hello", hello: this.#options.hello() }),
     );
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         for (const frame of reader.push(chunk)) this.#onFrame(socket, frame);
         if (this.#isReady) dial.succeed();

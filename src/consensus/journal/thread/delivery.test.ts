@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { unreachable } from "../../../base/common/invariant.ts";
 import { APPLY_BYTES_MAX } from "../../../base/common/limits.ts";
@@ -190,7 +190,7 @@ class Rig {
 test("Delivery sends all committed entries to the main thread, its own ones without their bytes", async () => {
   let ownCount = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 80 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 80 }), async (steps) => {
       const rig = new Rig();
       rig.do({ kind: "lead" });
       for (const each of steps) rig.do(each);

@@ -96,7 +96,7 @@ export class Delivery {
 
   /** Everything through `index` is applied. */
   applied(index: LogIndex): void {
-    for (let [first] = this.#waiting; first !== undefined && first.index <= index; ) {
+    for (let [first] = this.#waiting; first !== undefined && first.index <= index;) {
       this.#position = first;
       this.#waiting.shift();
       [first] = this.#waiting;

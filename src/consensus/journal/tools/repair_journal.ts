@@ -186,7 +186,7 @@ async function keepDamaged(
 
 async function copyAll(from: JournalFile, to: JournalFile): Promise<void> {
   const buffer = new Uint8Array(COPY_BYTES);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const count = await from.read(buffer, at);
     if (count === 0) return;
     await writeFully(to, buffer.subarray(0, count), at);

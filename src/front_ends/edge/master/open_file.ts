@@ -107,7 +107,7 @@ export class OpenEdgeFile implements EdgeFile {
   ): Promise<readonly Place[]> {
     const { blocks, blockSizeBytes } = this.#file;
     const places: Place[] = [];
-    for (let at = offsetBytes; at < offsetBytes + lengthBytes; ) {
+    for (let at = offsetBytes; at < offsetBytes + lengthBytes;) {
       const block = blocks[Math.floor(at / blockSizeBytes)];
       if (block === undefined) break;
       const isCached = block.locations.length > 0;

@@ -473,7 +473,7 @@ export class OpenFiles {
     const options = { ...PERSISTED, unlessWriteBack };
     return file.whileStoring(async () => {
       // A version that has replaced the committed one may contain its bytes.
-      for (let { id } = file.status; !file.isRemoved; ) {
+      for (let { id } = file.status; !file.isRemoved;) {
         const now = await answering(this.#view.refresh(identity, file.node, options), {
           FAILED_PRECONDITION: "EIO",
         });

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { mountTmpfs, NO_TMPFS } from "../../../base/world/tmpfs_fixture.ts";
 import { fuseErrorOf } from "../kernel/errno.ts";
@@ -22,7 +22,7 @@ const step = fc.record({
 
 test("a scratch holds what a buffer would, in memory and in its file", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
       const scratch = new Scratch(new Spool(folder, 10 * LENGTH_MAX));
       const model = Buffer.alloc(LENGTH_MAX + 60_000);
       let lengthBytes = 0;

@@ -232,6 +232,6 @@ export class Scratch {
 }
 
 async function writeAll(file: FileHandle, bytes: Uint8Array, offsetBytes: number): Promise<void> {
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     at += (await file.write(bytes, at, bytes.length - at, offsetBytes + at)).bytesWritten;
 }

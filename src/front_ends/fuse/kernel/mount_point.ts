@@ -49,7 +49,7 @@ function targetOf(path: string): string | null {
 export function realFolder(folder: string): string {
   const names = resolve(folder).split("/");
   let real = "/";
-  for (let linksLeft = LINKS_MAX; names.length > 0; ) {
+  for (let linksLeft = LINKS_MAX; names.length > 0;) {
     const next = join(real, names.shift() ?? "");
     const target = linksLeft > 0 ? targetOf(next) : null;
     if (target === null) real = next;

@@ -174,7 +174,7 @@ function nameOf(bytes: Buffer, start: number, end: number): string {
 /** The texts from `at` on, each of which ends with a zero byte. */
 function names(bytes: Buffer, at: number): readonly string[] {
   const found: string[] = [];
-  for (let start = at; start < bytes.length; ) {
+  for (let start = at; start < bytes.length;) {
     const end = bytes.indexOf(0, start);
     if (end < 0) throw new FuseError("EINVAL");
     found.push(nameOf(bytes, start, end));

@@ -55,7 +55,7 @@ function* allKeysOf({ source, lastKey }: Table): Generator<number> {
 }
 
 function* changesIn(log: Buffer): Generator<Change> {
-  for (let at = HEADER_BYTES; at + LENGTH_BYTES <= log.length; ) {
+  for (let at = HEADER_BYTES; at + LENGTH_BYTES <= log.length;) {
     const end = at + LENGTH_BYTES + log.readUInt32LE(at);
     if (end > log.length) return;
     // A copy, since byte arrays in rows keep what they are decoded from.

@@ -30,7 +30,7 @@ async function startThread(t: TestContext) {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     loader: { ".wasm": "binary" },
     logLevel: "silent",
   });

@@ -70,7 +70,7 @@ export class XxHash {
   }
 
   update(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#restBytes === BLOCK_BYTES) {
         this.#consume(this.#rest);
         this.#restBytes = 0;

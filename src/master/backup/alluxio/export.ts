@@ -61,7 +61,7 @@ export type ExportOptions = {
 
 function allWaits(rows: KeyValueReader): PersistWait[] {
   const waits: PersistWait[] = [];
-  for (let after: PersistWait | null = null; ; ) {
+  for (let after: PersistWait | null = null; ;) {
     const batch: PersistWait[] = waitsThrough(rows, Number.MAX_SAFE_INTEGER - 1, after);
     waits.push(...batch);
     after = batch.at(-1) ?? null;
@@ -75,7 +75,7 @@ type Open = { readonly directory: DirectoryInode; readonly path: Path; after: st
 /** The number of changes that under stores do not have yet. */
 function pendingIntents(view: NamespaceView): number {
   let count = 0;
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const rows = view.intents(after, INTENTS_PAGE);
     count += rows.filter(({ row }) => row.refusal === null).length;
     const last = rows[INTENTS_PAGE - 1];

@@ -5,7 +5,7 @@
 import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { codeOf } from "../../../base/common/errors.ts";
-import type { Pieces } from "./pieces.ts";
+import { allOf, type Pieces } from "./pieces.ts";
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -16,10 +16,7 @@ export function isOfZlib(error: unknown): error is Error {
 
 /** The plain bytes. `close` must be called, also after an error. */
 export function gunzip(packed: Pieces): { readonly next: Pieces; readonly close: () => void } {
-  async function* all() {
-    for (let piece = await packed(); piece !== null; piece = await packed()) yield piece;
-  }
-  const input = Readable.from(all());
+  const input = Readable.from(allOf(packed));
   const plain = createGunzip({ chunkSize: PIECE_BYTES });
   input.once("error", (error) => plain.destroy(error));
   input.pipe(plain);

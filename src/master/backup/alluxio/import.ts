@@ -251,7 +251,7 @@ class Import {
   /** The path for messages, beginning with "…" when it is not known completely. */
   #pathOf({ name, parentId }: Pick<Inode, "name" | "parentId">): string {
     const names = [name];
-    for (let at = parentId; at !== ROOT_INODE_ID; ) {
+    for (let at = parentId; at !== ROOT_INODE_ID;) {
       const directory = this.#names.get(at);
       names.push(directory?.name ?? "…");
       if (directory === undefined) return names.reverse().join("/");

@@ -22,6 +22,10 @@ export function piecesOf(source: BackupSource): Pieces {
   };
 }
 
+export async function* allOf(pieces: Pieces): AsyncGenerator<Buffer> {
+  for (let piece = await pieces(); piece !== null; piece = await pieces()) yield piece;
+}
+
 export class PieceReader {
   readonly #pieces: Pieces;
   #rest: Buffer = NOTHING;
@@ -41,7 +45,7 @@ export class PieceReader {
   /** @throws DecodeError when there are fewer bytes */
   async take(countBytes: number): Promise<Buffer> {
     const parts: Buffer[] = [];
-    for (let left = countBytes; left > 0; ) {
+    for (let left = countBytes; left > 0;) {
       if (!(await this.hasMore())) throw new DecodeError(`It ends ${left} B too early`);
       const part = this.#rest.subarray(0, left);
       this.#rest = this.#rest.subarray(part.length);

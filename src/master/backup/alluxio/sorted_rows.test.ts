@@ -3,15 +3,15 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { SortedRows } from "./sorted_rows.ts";
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
 
-test("rows come in order of their keys, whether they fit into memory or not", () => {
+test("rows come in order of their keys, whether they fit into memory or not", async () => {
   let spills = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(bytes(12), bytes(90)), { minLength: 40, size: "max", maxLength: 100 }),
       fc.integer({ min: 120, max: 1000 }),

@@ -149,7 +149,7 @@ export class SortedRows {
       let piece = Buffer.allocUnsafeSlow(WRITE_BYTES);
       let pieceBytes = 0;
       const write = () => {
-        for (let at = 0; at < pieceBytes; ) at += writeSync(file, piece, at, pieceBytes - at);
+        for (let at = 0; at < pieceBytes;) at += writeSync(file, piece, at, pieceBytes - at);
         pieceBytes = 0;
       };
       for (const start of this.#sortedStarts()) {

@@ -37,7 +37,7 @@ export async function* delayedFiles({ view, store }: State, pause: () => Promise
 }
 
 export async function* queuedFiles({ view }: State, pause: () => Promise<void>): Pages {
-  for (let after: InodeId | null = null; ; ) {
+  for (let after: InodeId | null = null; ;) {
     const rows: readonly { readonly fileId: InodeId }[] = view.persistRows(after, LIST_BATCH);
     yield filesOf(view, rows);
     if (rows.length < LIST_BATCH) return;
@@ -94,7 +94,7 @@ export async function pendingPersists(
   for await (const files of pendingFiles(state, pause))
     for (const file of files) {
       ids.add(file.id);
-      for (let id = file.parentId; id !== NO_PARENT && !ids.has(id); ) {
+      for (let id = file.parentId; id !== NO_PARENT && !ids.has(id);) {
         ids.add(id);
         id = view.inodeInPassing(id)?.parentId ?? NO_PARENT;
       }

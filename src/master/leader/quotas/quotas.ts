@@ -81,7 +81,7 @@ export class Quotas {
     await this.#parts.journal.readBarrier();
     const { view } = this.#parts.state;
     const found: QuotaState[] = [];
-    for (let after: Parameters<typeof folderQuotas>[1] = null; found.length < LISTED_MAX; ) {
+    for (let after: Parameters<typeof folderQuotas>[1] = null; found.length < LISTED_MAX;) {
       const rows = folderQuotas(view.rows, after, BATCH);
       for (const { id } of rows) {
         const inode = view.inode(id);

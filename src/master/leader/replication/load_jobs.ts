@@ -277,7 +277,7 @@ export class LoadJobs {
    */
   async #loadAll(run: Run): Promise<void> {
     const seen = new SeenFiles();
-    for (let missing = Infinity; ; ) {
+    for (let missing = Infinity; ;) {
       const before = run.job.counts;
       const gaps = await this.#pass(run, seen);
       const isFirst = missing === Infinity;
@@ -474,7 +474,7 @@ export class LoadJobs {
     const { scheduler } = this.#parts;
     const { lengthBytes } = task;
     const notBeforeMs = ({ id }: WorkerInfo) => run.notBeforeMs.get(id) ?? 0;
-    for (let fullSinceMs = Infinity; ; ) {
+    for (let fullSinceMs = Infinity; ;) {
       run.abort.signal.throwIfAborted();
       const candidates = this.#candidates(lengthBytes);
       if (candidates.length === 0 && this.#candidates(0).length > 0)

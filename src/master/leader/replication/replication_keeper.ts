@@ -341,7 +341,7 @@ export class ReplicationKeeper {
     for (const block of target?.blocks ?? []) {
       yield "looked";
       // Limits the orders, since those that fail at once would be repeated endlessly.
-      for (let given = 0; target !== null && given <= this.#workers.size; ) {
+      for (let given = 0; target !== null && given <= this.#workers.size;) {
         const order = this.#orderFor(target, block);
         if (order === null) break;
         isServed = true;

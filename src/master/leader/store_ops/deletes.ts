@@ -95,7 +95,7 @@ export async function* lossesBelow(
     if (isFinal(error)) return; // the delete could not list it either
     throw error;
   }
-  for (let after: string | null = null; ; ) {
+  for (let after: string | null = null; ;) {
     const children = view.children(directoryId, after, LIST_BATCH);
     for (const { id, name } of children) {
       const child = view.inode(id);

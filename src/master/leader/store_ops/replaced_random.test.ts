@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import { checkRows } from "../../commands/state_fixture.ts";
 import type { Call, FileSystemMaster } from "../../model/api.ts";
@@ -190,7 +190,7 @@ class Run {
 
 test("whatever becomes of a waiting file, its store has the version before it", async () => {
   await fc.assert(
-    fc.asyncProperty(steps, async (some) => {
+    fc.property(steps, async (some) => {
       const run = new Run();
       await run.begin();
       for (const step of some) await run.take(step);

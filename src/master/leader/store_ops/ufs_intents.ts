@@ -300,7 +300,7 @@ export class UfsIntents {
   async #whenEnded(pending: Pending, extension: Extension, isOfOthers = false): Promise<void> {
     const { signal } = this.#leadership;
     const isPending = () => this.#pending.get(pending.id) === pending;
-    for (let silences = 0; isPending(); ) {
+    for (let silences = 0; isPending();) {
       await this.#sleepOn(pending);
       if (!isPending() || (typeof extension === "object" && !extension.signal.aborted)) continue;
       if (extension === "none" || !this.#isUnderWay(pending)) silences = SILENCES_MAX;

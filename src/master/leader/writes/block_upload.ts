@@ -76,7 +76,7 @@ export class BlockUpload {
   /** All blocks as they come, until the file has no more. Throws if it is ended before. */
   async *laterBlocks(): AsyncGenerator<Blocks> {
     const { signal } = this.obsolete;
-    for (let sent = 0; !this.#isWhole || sent < this.#blocks.length; ) {
+    for (let sent = 0; !this.#isWhole || sent < this.#blocks.length;) {
       await this.#grown.until(() => signal.aborted || this.#isWhole || sent < this.#blocks.length);
       signal.throwIfAborted();
       const more = this.#blocks.slice(sent);

@@ -38,7 +38,7 @@ export async function prepareToMake(
 ): Promise<void> {
   const { loader, intents } = parts;
   const { view } = parts.state;
-  for (let isKnown = false; !isKnown; ) {
+  for (let isKnown = false; !isKnown;) {
     const before = lastOf(view.walk(path));
     if (kind === "object" && (await isCheckedByPut(parts, path)))
       await loader.ensureLoadedForWrite(parentOf(path), freshnessFor(call), "directory");

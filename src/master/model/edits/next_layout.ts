@@ -59,7 +59,7 @@ function blocksOf(spans: readonly Span[], blockSizeBytes: number): Span[] {
 function* outside(runs: readonly Run[], holes: readonly Span[]): Iterable<Run> {
   let next = 0;
   for (const { index, serial, count } of runs)
-    for (let at = index; at < index + count; ) {
+    for (let at = index; at < index + count;) {
       const hole = holes[next] as Span; // the last one is never passed
       const end = Math.min(hole.start, index + count);
       if (at < end) yield { index: at, serial: serial + at - index, count: end - at };

@@ -103,7 +103,7 @@ export function addToIndex({ view, transaction }: Editor, inode: Inode): void {
 }
 
 export function removeFromIndex({ view, transaction }: Editor, inode: Inode): void {
-  for (let at = inode; at.parentId !== NO_PARENT; ) {
+  for (let at = inode; at.parentId !== NO_PARENT;) {
     transaction.remove(indexKey(at.parentId, at.name));
     at = view.existing(at.parentId);
     if (leadsToPrimary(view, at)) return;

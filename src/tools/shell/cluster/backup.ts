@@ -63,7 +63,7 @@ async function backUp(
   const admin = await session.admin();
   let status = await admin.beginBackup(directory, { isLocal: given.has("local"), isForAlluxio });
   const { backupId = "" } = status;
-  for (let pauseMs = ASK_FIRST_MS; status.backupState !== BackupState.Completed; ) {
+  for (let pauseMs = ASK_FIRST_MS; status.backupState !== BackupState.Completed;) {
     if (status.backupState === BackupState.None)
       throw new RockpoolError(
         "ABORTED",

@@ -38,7 +38,7 @@ export async function untilStored(
   untilMs: number,
 ): Promise<RemovalCheck> {
   const name = `${worker.host}:${worker.webPort}`;
-  for (let toldCount = 0; ; ) {
+  for (let toldCount = 0; ;) {
     const askedMs = performance.now();
     const found = await files.admin.onlyCopiesAt(worker);
     const { waitingCount } = found;

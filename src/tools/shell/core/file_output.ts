@@ -18,7 +18,7 @@ export function writeWhole(
 ): void {
   const bytes = typeof output === "string" ? Buffer.from(output) : output;
   try {
-    for (let done = 0; done < bytes.length; ) done += write(descriptor, bytes, done);
+    for (let done = 0; done < bytes.length;) done += write(descriptor, bytes, done);
   } catch (error) {
     const code = codeOf(error);
     const isFull = code === "ENOSPC" || code === "EDQUOT" || code === "EFBIG";

@@ -8,12 +8,7 @@ import type { FlagSpec, ParsedArguments } from "./arguments.ts";
 import type { Session } from "./session.ts";
 
 export type Json =
-  | null
-  | string
-  | number
-  | boolean
-  | readonly Json[]
-  | { readonly [key: string]: Json };
+  null | string | number | boolean | readonly Json[] | { readonly [key: string]: Json };
 
 export const FORMAT: FlagSpec = {
   names: ["format"],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { maskSecrets, secretsAmong } from "./secrets.ts";
 
 const SECRET = "hunter2-hunter2";
@@ -44,8 +44,8 @@ test("maskSecrets() keeps other text", () => {
     assert.equal(maskSecrets(text, []), text);
 });
 
-test("maskSecrets() masks known secrets anywhere", () => {
-  fc.assert(
+test("maskSecrets() masks known secrets anywhere", async () => {
+  await fc.assert(
     fc.property(
       fc.string(),
       fc.string(),

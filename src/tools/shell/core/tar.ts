@@ -17,17 +17,11 @@ export async function writeArchive(
   files: AsyncIterable<ArchivedFile>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { Header, Pack, ReadEntry } = await import("tar");
-  const pack = new Pack({ gzip: true });
-  const fill = async () => {
-    for await (const { path, bytes, modifiedMs } of files) {
-      const [size, mtime] = [bytes.length, new Date(modifiedMs)];
-      const entry = new ReadEntry(new Header({ type: "File", path, size, mtime, mode: 0o600 }));
-      pack.add(entry);
-      await entry.end(bytes).promise();
-    }
-    pack.end();
-  };
-  fill().catch((error: Error) => pack.destroy(error));
+  const { create, WriteEntry } = await import("tar");
+  async function* entries() {
+    for await (const { path, bytes, modifiedMs } of files)
+      yield new WriteEntry({ path, mtime: new Date(modifiedMs), mode: 0o600 }, bytes);
+  }
+  const pack = create({ gzip: true }, [entries()]);
   await pipeline(pack, createWriteStream(target, { mode: 0o600 }), { signal });
 }

@@ -317,7 +317,7 @@ export const storeTests: StoreTestParts = {
         const reader = await store.open(`${folder}/${number}`);
         const into = new Uint8Array(piece.length);
         try {
-          for (let at = 0; at < bytesEach; ) {
+          for (let at = 0; at < bytesEach;) {
             const count = await reader.read(into, at);
             expect(count > 0, `File ${number} ends at byte ${at} of ${bytesEach}`);
             at += count;

@@ -35,7 +35,7 @@ type Batch = readonly (ProfileRecord | ProfileGap)[];
 async function* batchesOf(file: FileHandle, durationMs: number, signal: AbortSignal) {
   const endMs = performance.now() + durationMs;
   const [buffer, decoder] = [Buffer.alloc(READ_BYTES), new TextDecoder()];
-  for (let rest = ""; ; ) {
+  for (let rest = ""; ;) {
     const { bytesRead } = await file.read(buffer, 0, READ_BYTES, null);
     const lines = (rest + decoder.decode(buffer.subarray(0, bytesRead), { stream: true })).split(
       "\n",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { blockIdOf } from "../../../base/common/ids.ts";
 import { BlockEntry } from "../block_entry.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction_order.ts";
@@ -29,8 +29,8 @@ function orderOf(order: EvictionOrder, uses: readonly { block: number; isRemoved
   return [...order].map((entry) => all.indexOf(entry));
 }
 
-test("LrfuOrder gives blocks by the sum of their weighted uses", () => {
-  fc.assert(
+test("LrfuOrder gives blocks by the sum of their weighted uses", async () => {
+  await fc.assert(
     fc.property(
       fc.array(use, { maxLength: 60 }),
       fc.double({ min: 0.001, max: 1, noNaN: true }),

@@ -60,7 +60,7 @@ export class LruOrder implements EvictionOrder {
   }
 
   *[Symbol.iterator](): Iterator<BlockEntry> {
-    for (let entry = this.#oldest; entry !== null; ) {
+    for (let entry = this.#oldest; entry !== null;) {
       const { newer } = entry;
       yield entry;
       // A nested search may have taken the successor out, or the caller the entry itself.
@@ -125,7 +125,7 @@ export class LrfuOrder implements EvictionOrder {
 
   *[Symbol.iterator](): Iterator<BlockEntry> {
     const given = new Set<BlockEntry>();
-    for (let changes = -1; changes !== this.#changes; ) {
+    for (let changes = -1; changes !== this.#changes;) {
       changes = this.#changes;
       // Most searches end after a few blocks, so only nodes next to those given are compared.
       const edge: (Node & { readonly from: number })[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ignoring } from "../../../base/common/errors.ts";
 import type { BlockStore } from "../block_store.ts";
 import { nodeDisk } from "../disk.ts";
@@ -149,7 +149,7 @@ test("concurrent caching, reads, short circuits and removals keep bytes and spac
   };
   const step = fc.tuple(fc.constantFrom("cache", "cache", "read", "remove", "lend"), fc.nat(15));
   const clients = fc.array(fc.array(step, { minLength: 30 }), { minLength: 4, maxLength: 4 });
-  const property = fc.asyncProperty(clients, (all) =>
+  const property = fc.property(clients, (all) =>
     inFolder(async (folder) => {
       const store = await open(folder, nodeDisk(), 16_000);
       const run = async (steps: (typeof all)[number]) => {

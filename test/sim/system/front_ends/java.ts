@@ -91,7 +91,7 @@ export class FileOutStream {
   }
 
   async write(bytes: Buffer): Promise<void> {
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       const usedBytes = this.#lengthBytes % BLOCK_BYTES;
       if (usedBytes === 0 && this.#write.writeType !== "THROUGH") await this.#addBlock();
       const data = rest.subarray(0, BLOCK_BYTES - usedBytes);

@@ -41,7 +41,7 @@ function cached(reply: Buffer, valueAt: number, secondsAt: number, nanosecondsAt
 
 /** Decodes a series of struct fuse_direntplus. */
 function* direntsOf(reply: Buffer) {
-  for (let entry = reply; entry.length > 0; ) {
+  for (let entry = reply; entry.length > 0;) {
     const dirent = entry.subarray(ENTRY_BYTES);
     const end = DIRENT_BYTES + dirent.readUInt32LE(16);
     yield { entry, name: dirent.toString("utf8", DIRENT_BYTES, end), next: dirent.readUInt32LE(8) };
@@ -232,7 +232,7 @@ export class Kernel {
     } as const;
     const names: string[] = [];
     try {
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const reply = await this.send(node, { ...request, offset });
         if (reply.length === 0) return names;
         for (const { name, entry, next } of direntsOf(reply)) {

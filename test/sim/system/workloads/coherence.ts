@@ -102,7 +102,7 @@ export function coherence(context: Context): Workload {
   /** Null if the leader refuses a lease. */
   async function listPaged(leases: DirectoryCache<typeof USER>): Promise<string[] | null> {
     const names: string[] = [];
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const page = await leases.list(USER, PAGED, after);
       if (page === null) return null;
       names.push(...page.names);

@@ -125,7 +125,7 @@ export class Outliers implements Workload {
   }
 
   async #ejectsNobody(repair: () => void): Promise<void> {
-    for (const endMs = performance.now() + OBSERVED_MS; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + OBSERVED_MS; performance.now() < endMs;) {
       await this.#read(this.#stored());
       assert.deepEqual(await this.#ejections(), []);
       await sleep(300);

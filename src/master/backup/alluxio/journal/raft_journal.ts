@@ -154,7 +154,7 @@ async function readLog(
     throw new DecodeError("It is no log of Ratis");
   let last = after;
   let messages: Buffer[] = [];
-  for (let entry = await nextEntry(reader, isOpen); entry !== null; ) {
+  for (let entry = await nextEntry(reader, isOpen); entry !== null;) {
     const { index, data } = changeIn(entry);
     if (index > last) {
       last = index;
