@@ -1,5 +1,5 @@
 /**
- * The CPU limit of this process's container. Node 20 counts all cores of the host.
+ * The CPU limit of this process's container, with fractions of cores.
  * @module
  */
 

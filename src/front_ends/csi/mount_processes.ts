@@ -112,7 +112,7 @@ export class MountProcesses {
     // A process ends with its mount, unless another mount namespace has a copy of that.
     const server = state.running("server");
     if (server !== null) signalProcess(server, "SIGTERM");
-    // It removes its pid file itself, and Node 24's `rmSync` stops at a file that has just gone.
+    // It removes its pid file itself, and `rmSync` stops at a file that has just gone.
     await until("ended", () => !state.isServed && (server === null || !isRunning(server)));
     if (mountAt(folder) !== null) await detach(folder);
     volume.remove();

@@ -35,7 +35,8 @@ function store(name: string, blob: Partial<Blob> = {}): void {
 
 /** A flat listing, whose first page is empty. */
 function listing(query: URLSearchParams): string {
-  if (!query.has("marker")) return "<R><Blobs/><NextMarker>1</NextMarker></R>";
+  if (!query.has("marker"))
+    return "<EnumerationResults><Blobs/><NextMarker>1</NextMarker></EnumerationResults>";
   const names = [...blobs.keys()].filter((name) => name.startsWith(query.get("prefix") ?? ""));
   const rows = names.sort().map((name) => {
     const { bytes, etag, notes, copyStatus: state } = blobs.get(name) as Blob; // a key of the map
@@ -47,7 +48,7 @@ function listing(query: URLSearchParams): string {
       <Etag>${etag}</Etag><CopyStatus>${state}</CopyStatus></Properties>
       <Metadata>${rows.join("")}</Metadata></Blob>`;
   });
-  return `<R><Blobs>${rows.join("")}</Blobs><NextMarker/></R>`;
+  return `<EnumerationResults><Blobs>${rows.join("")}</Blobs><NextMarker/></EnumerationResults>`;
 }
 
 /** The Data Lake service's rename. */

@@ -67,7 +67,8 @@ export async function azureTransport(
       const status = await requireSuccess(answer);
       const headers = toHttpHeadersLike(createHttpHeaders());
       for (const [name, value] of Object.entries(answer.headers)) headers.set(name, String(value));
-      return request.streamResponseStatusCodes?.has(status)
+      // For the SDK, Infinity stands for every status.
+      return [status, Infinity].some((code) => request.streamResponseStatusCodes?.has(code))
         ? { request, status, headers, readableStreamBody: answer }
         : { request, status, headers, bodyAsText: await text(answer) };
     },
