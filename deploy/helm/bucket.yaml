@@ -1,6 +1,5 @@
 # Values for a new release that gives pods a bucket as an ordinary shared directory.
 properties:
-  alluxio.user.file.metadata.sync.interval: 1min
   # A bucket has no owners. Every user may read and change what it holds.
   alluxio.underfs.s3.default.mode: "0777"
   rockpool.master.root.mode: "0777"

@@ -13,9 +13,12 @@ export class BoundedMap<K, V> {
   #keys: Iterator<K> | null = null;
   #deletedCount = 0;
   readonly #entriesMax: number;
+  readonly #onForgotten: ((value: V) => void) | undefined;
 
-  constructor(entriesMax: number) {
+  /** @param onForgotten gets each value that is dropped for lack of space */
+  constructor(entriesMax: number, onForgotten?: (value: V) => void) {
     this.#entriesMax = entriesMax;
+    this.#onForgotten = onForgotten;
   }
 
   get(key: K): V | undefined {
@@ -28,7 +31,9 @@ export class BoundedMap<K, V> {
     if (this.#rows.size <= this.#entriesMax) return;
     this.#keys ??= this.#rows.keys();
     const oldest = this.#keys.next();
-    if (oldest.done !== true) this.#rows.delete(oldest.value);
+    if (oldest.done === true) return;
+    this.#onForgotten?.(this.#rows.get(oldest.value) as V); // a key of the map
+    this.#rows.delete(oldest.value);
   }
 
   /** The entry is then the last to be forgotten. */

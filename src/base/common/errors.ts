@@ -67,6 +67,8 @@ export const ERROR_REASONS = [
   "RESERVED",
   "EXTERNAL_CHANGE",
   "STALE_VERSION",
+  /** The change would destroy a version that nobody has seen. Only its user may repeat it. */
+  "UNSHOWN_VERSION",
   /** Bytes were damaged in transit, so another attempt may succeed. */
   "CHECKSUM_MISMATCH",
   /** One of the two processes is too old for the other. */

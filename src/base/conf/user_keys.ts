@@ -45,9 +45,9 @@ export const UserKeys = {
     scope: "CLIENT",
     doc: "Block size of new files",
   }),
-  metadataSyncInterval: keySpec("alluxio.user.file.metadata.sync.interval", DURATION, "-1", {
+  metadataSyncInterval: keySpec("alluxio.user.file.metadata.sync.interval", DURATION, "1min", {
     scope: "CLIENT",
-    doc: "Ask the under store again after this long; -1 never, 0 always",
+    doc: "Ask the under store again after this long; -1 never, 0 always. Unless it is set, every listing for a Java client asks",
   }),
   negativeCache: keySpec("rockpool.user.metadata.negative.cache", BOOLEAN, "false", {
     scope: "CLIENT",

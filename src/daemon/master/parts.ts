@@ -193,6 +193,7 @@ function createNamespace(
       firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
+      isSyncIntervalSet: () => live.current.isSet(UserKeys.metadataSyncInterval),
       writesBack: () => live.get(UserKeys.writeType) === "ASYNC_THROUGH",
       cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),

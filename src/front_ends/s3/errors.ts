@@ -156,6 +156,7 @@ function fromFileSystem(error: RockpoolError): S3Error {
     new S3Error(code, message, {}, error);
   if (isQuotaExceeded(error)) return told("QuotaExceeded");
   if (error.reason === "ARCHIVED") return told("InvalidObjectState", null);
+  if (error.reason === "UNSHOWN_VERSION") return told("OperationAborted");
   switch (error.status) {
     case "NOT_FOUND":
       return told("NoSuchKey", null);

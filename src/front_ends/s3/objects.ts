@@ -453,6 +453,7 @@ export class Objects {
         if (object.status.isCompleted || tries === CHANGED_TRIES) break;
       } catch (error) {
         if (isRockpoolError(error, "ABORTED") && tries < CHANGED_TRIES) continue;
+        if (isRockpoolError(error) && error.reason === "UNSHOWN_VERSION") throw error;
         // The store has another file there, which is listed after that.
         if (isRockpoolError(error, "FAILED_PRECONDITION") && tries < STORE_TRIES) continue;
         if (!isMissing(error)) throw error;

@@ -17,11 +17,13 @@ import type { Prepare } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
 import type { UnseenFiles } from "./store_ops/unseen_files.ts";
+import type { ShownVersions } from "./sync/shown_versions.ts";
 import type { UfsLoader } from "./sync/ufs_loader.ts";
 
 export type CallParts = LeaderParts & {
   readonly intents: UfsIntents;
   readonly loader: UfsLoader;
+  readonly shown: ShownVersions;
   readonly unseen: UnseenFiles;
   readonly barrier: PersistBarrier;
   readonly staging: StagingDirectories;

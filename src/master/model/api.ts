@@ -57,6 +57,10 @@ export type Call = {
    * If left out, `alluxio.user.file.metadata.sync.interval` for the path applies.
    */
   readonly syncIntervalMs?: number;
+  /** Unless an interval is set, each listing asks the store, since engines plan from lengths. */
+  readonly listsCurrent?: boolean;
+  /** A mount syncs a file before it overwrites it, and compares it with the version that it has read. */
+  readonly isOfMount?: boolean;
   /**
    * When the client disconnected, by the monotonic clock; null while it is connected. Left out for
    * calls without a connection.

@@ -80,6 +80,8 @@ export class DirectoryLeases {
       return child === null ? [] : { inode: child, path: childOf(path, entry.name) };
     });
     const shown = withinBlockLimit(current);
+    // The holder reads these files without telling the leader.
+    if (options.purpose !== "ahead") this.#parts.shown.noteListed(inode.id);
     const children = leasedChildren(this.#parts, call, shown);
     const grants = sign === null ? undefined : grantsOf(children, sign);
     const recalledMax = Math.floor(inode.childCount / PAGE_CHILDREN) * CALLS_PER_PAGE;
@@ -106,6 +108,8 @@ export class DirectoryLeases {
   async reportListed(call: Call, path: Path): Promise<void> {
     await this.#parts.begin();
     await this.#loadFromWindow(call, path, true);
+    const found = this.#listable(call, path);
+    if (found !== null) this.#parts.shown.noteListed(found.inode.id);
   }
 
   async #loadFromWindow(call: Call, path: Path, isReached: boolean) {

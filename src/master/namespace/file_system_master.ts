@@ -34,6 +34,8 @@ import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
 import { UserChanges } from "../leader/store_ops/user_changes.ts";
+import { PathSettings } from "../leader/sync/path_settings.ts";
+import { ShownVersions } from "../leader/sync/shown_versions.ts";
 import { StoreLinks } from "../leader/sync/store_links.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
@@ -63,6 +65,7 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly loadedBlockSizeBytes: number;
     /** Current value of `alluxio.user.file.metadata.sync.interval`. */
     readonly syncIntervalMs: () => number;
+    readonly isSyncIntervalSet: () => boolean;
     /** Current value of `rockpool.user.metadata.negative.cache`. */
     readonly cachesAbsence: () => boolean;
     /** Whether `alluxio.user.file.writetype.default` is ASYNC_THROUGH at present. */
@@ -90,6 +93,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   firstIdChoices: 0,
   loadedBlockSizeBytes: 64 * 1024 * 1024,
   syncIntervalMs: () => -1,
+  isSyncIntervalSet: () => false,
   cachesAbsence: () => false,
   writesBack: () => false,
   umask: () => 0o022,
@@ -135,7 +139,7 @@ export type NamespaceServices = {
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
   const { journal, state, openUfs, world, findReceipt } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
-  const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost } = options;
+  const { loadedBlockSizeBytes: blockSizeBytes, umask, localHost } = options;
   const leader: LeaderParts = {
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),
@@ -162,14 +166,16 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const { workers } = given;
   const uploads: BlockUploads = new BlockUploads({ ...leader, intents, leases, lazy, workers });
 
-  const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
-  const loader = new UfsLoader({ ...stores, cachesAbsence: options.cachesAbsence });
+  const settings = new PathSettings(state.view, options);
+  const shown = new ShownVersions({ ...leader, settings });
+  const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, settings, shown };
+  const loader = new UfsLoader(stores);
   const persistQueue: JournaledPersistQueue = new JournaledPersistQueue(stores);
   const writeBack = new WriteBack(state.view, staging, options.writesBack);
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue, writeBack });
   const jobs = new JobCommits({ ...stores, barrier });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
-  const reader = new NamespaceReader({ ...leader, loader, sessions, localHost });
+  const reader = new NamespaceReader({ ...leader, loader, shown, sessions, localHost });
 
   const calls: NamespaceParts = {
     ...stores,

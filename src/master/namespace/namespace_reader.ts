@@ -21,6 +21,7 @@ import type { LeaderParts } from "../leader/leader_parts.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { Evictions } from "../leader/sync/evictions.ts";
+import type { ShownVersions } from "../leader/sync/shown_versions.ts";
 import { recursiveWalk, type TreeWalk } from "../leader/sync/tree_walks.ts";
 import { type Freshness, freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type {
@@ -72,6 +73,7 @@ const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
 type NamespaceReaderParts = LeaderParts & {
   readonly loader: UfsLoader;
+  readonly shown: ShownVersions;
   readonly sessions: Pick<Sessions, "watch">;
   /** Host name of this machine, as its worker reports it; it has the data of local folders. */
   readonly localHost: string | null;
@@ -139,6 +141,7 @@ export class NamespaceReader {
       this.#parts.sessions.watch(watch.sessionId, walk.inodes, watch.durationMs);
     const own = this.infoOf(inode, path);
     const reads = (options.accessBits & READ) !== 0;
+    if (showsContent(call, inode, reads)) this.#parts.shown.noteRead(inode);
     const info =
       own.posix === undefined ? own : await followLink(this.#linkParts(call), call, own, reads);
     return (await this.#places.addTo([info]))[0] ?? info;
@@ -185,8 +188,10 @@ export class NamespaceReader {
     const parts = { ...listing, prepare: prepareOrNote, reload: evictions.reload, onRemoved };
     const gaps = new ListingGaps(this.#parts.state.view);
     try {
-      for await (const batch of walkTree(gaps.watch(parts), frames, options))
+      for await (const batch of walkTree(gaps.watch(parts), frames, options)) {
+        this.#noteListed(batch);
         yield this.#places.addTo(await this.#infosOf(call, batch));
+      }
     } finally {
       evictions.end();
     }
@@ -195,6 +200,14 @@ export class NamespaceReader {
     if (incomplete === null) return;
     if (isStrict) throw incomplete;
     this.#logGaps(call, incomplete);
+  }
+
+  #noteListed(entries: readonly Listed[]): void {
+    let lastId: InodeId | null = null;
+    for (const { inode } of entries) {
+      if (inode.parentId !== lastId) this.#parts.shown.noteListed(inode.parentId);
+      lastId = inode.parentId;
+    }
   }
 
   #logGaps({ principal: { user } }: Call, { message }: RockpoolError): void {
@@ -208,11 +221,12 @@ export class NamespaceReader {
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
     await this.#begin();
     const freshness = freshnessFor(call, loadMetadata);
-    await this.#parts.loader.ensureLoaded(path, freshness);
+    await this.#parts.loader.ensureLoadedForListing(path, freshness);
     try {
       const walk = walkToExisting(this.contextOf(call), path);
       const inode = lastOf(walk);
       checkAccessTo(call.principal, walk, inode, READ);
+      if (inode.kind === "file") this.#parts.shown.noteRead(inode);
       return inode;
     } catch (error) {
       if (isRockpoolError(error, "NOT_FOUND"))
@@ -365,6 +379,7 @@ export class NamespaceReader {
     }
     const incomplete = gaps.errorOf(path);
     if (incomplete !== null) this.#logGaps(call, incomplete);
+    this.#noteListed(found);
     const now = this.#parts.state.view.inode(inode.id);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
     return {
@@ -451,6 +466,12 @@ export class NamespaceReader {
     await this.#begin();
     return this.#parts.state.view.mounts().reverse(ufsUri).path;
   }
+}
+
+/** The status of an empty file tells all its bytes. A mount compares the version that it syncs. */
+function showsContent(call: Call, inode: Inode, reads: boolean): boolean {
+  if (inode.kind !== "file" || !inode.isCompleted) return false;
+  return reads || inode.lengthBytes === 0 || (call.isOfMount === true && call.syncIntervalMs === 0);
 }
 
 /** Links share the id of their file, which therefore is no position in a listing. */

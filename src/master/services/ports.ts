@@ -201,13 +201,18 @@ export async function callOf(
     operationId: operationIdFromWire(common.operationId),
   };
   if (call.operationId !== null) call.peer = context.peer;
-  if (context.caller.via === "mount") call.links = "kept";
+  if (context.caller.via === "mount") {
+    call.links = "kept";
+    call.isOfMount = true;
+  }
   if (common.guard !== undefined)
     call.principal = { guard: guardFromWire(common.guard), ...call.principal };
   if (common.waitsForStore === true) call.held = context;
   if (common.isWriteBack === true) call.isWriteBack = true;
   if (ageMs !== undefined) call.ageMs = ageMs;
-  if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
+  // Alluxio's client sends -1 when nobody has chosen an interval.
+  if (context.isJava === true && (syncIntervalMs ?? -1) < 0) call.listsCurrent = true;
+  else if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;
   if (context.caller.instanceId !== undefined) call.instanceId = context.caller.instanceId;
   // Any number can be sent; one that is no file's is not found.

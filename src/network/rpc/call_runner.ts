@@ -122,6 +122,10 @@ class ServerContext implements CallContext {
     return this.#call.trust === "member";
   }
 
+  get isJava(): boolean {
+    return this.#call.userAgent?.startsWith("grpc-java") === true;
+  }
+
   /** Created on first use, because most calls never need it. */
   get signal(): AbortSignal {
     if (this.#controller === null) {

@@ -89,6 +89,8 @@ export type CallContext = {
   readonly presence?: Presence;
   /** Whether the peer has shown a certificate of the cluster. */
   readonly isMember: boolean;
+  /** Whether the caller is Alluxio's client, which sends its own defaults like choices. */
+  readonly isJava?: boolean;
   /** Fires when the client cancels or disconnects, but never after the handler has finished. */
   readonly signal: AbortSignal;
   /** The state of `signal`, which takes a tenth of a small call to make. */

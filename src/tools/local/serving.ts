@@ -28,6 +28,7 @@ import { clientConfDir } from "./cluster_files.ts";
 import { runningGateways } from "./gateways.ts";
 import type { LocalCluster } from "./plan.ts";
 import {
+  DEFAULT_REFRESH,
   directoryNameOf,
   keptOptions,
   type MountRow,
@@ -83,7 +84,7 @@ export async function startServing(
     `  S3      (. ${settings} && aws s3 ls s3:/${path}/)`,
     `  Python  (. ${settings} && python3 -c 'import boto3; print(boto3.client("s3").list_objects_v2(Bucket="${path.split("/")[1]}", MaxKeys=5))')`,
     `${store.uri} is served as ${path}${isReadOnly ? ", read-only" : "; writes and removals reach it"}.`,
-    freshnessLine(store, path),
+    freshnessLine(store.refresh ?? intervalOf(cluster), path),
     ...notes,
   ];
 }
@@ -100,7 +101,11 @@ function runnerFor(cluster: LocalCluster, cliScript: string): Run {
   };
 }
 
-function freshnessLine({ refresh }: ServedStore, path: string): string {
+function intervalOf(cluster: LocalCluster): string {
+  return clientConfiguration(cluster).text(UserKeys.metadataSyncInterval.key) ?? DEFAULT_REFRESH;
+}
+
+function freshnessLine(refresh: string, path: string): string {
   const refreshMs = parseDurationMs(refresh) ?? -1;
   const start = "Changes that others make there show";
   const command = `bin/rockpool fs ls -R -f ${path}`;
@@ -170,18 +175,25 @@ async function mountStore(
         ? ["mount", ...options, path, store.uri]
         : ["updateMount", ...options, path]),
     );
-  const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
-  const { cachesAbsence = false } = store;
-  const absence =
-    cachesAbsence || known !== undefined
-      ? ["--property", `${UserKeys.negativeCache.key}=${cachesAbsence}`]
-      : [];
-  await run("fsadmin", "pathConf", "add", "--property", interval, ...absence, path);
+  await setPathDefaults(run, store, path, known !== undefined);
   return {
     path,
     isReadOnly: store.isReadOnly || known?.isReadOnly === true,
     notes: [...(findings?.notes ?? []), ...mountNotes(store, path, known)],
   };
+}
+
+/** @param wasServed whether an earlier start may have set others */
+async function setPathDefaults(run: Run, store: ServedStore, path: string, wasServed: boolean) {
+  const { refresh, cachesAbsence = false } = store;
+  const intervalKey = UserKeys.metadataSyncInterval.key;
+  if (wasServed && refresh === undefined)
+    await run("fsadmin", "pathConf", "remove", "--keys", intervalKey, path);
+  const words = [
+    ...(refresh === undefined ? [] : [`${intervalKey}=${refresh}`]),
+    ...(cachesAbsence || wasServed ? [`${UserKeys.negativeCache.key}=${cachesAbsence}`] : []),
+  ].flatMap((property) => ["--property", property]);
+  if (words.length > 0) await run("fsadmin", "pathConf", "add", ...words, path);
 }
 
 function isMounted({ dir }: LocalCluster, path: string, folder: string): boolean {

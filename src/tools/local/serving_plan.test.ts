@@ -38,7 +38,7 @@ test("directoryNameOf() gives the name of a bucket", () => {
 });
 
 test("serving a store again takes no protection from its mount", () => {
-  const store = { uri: "s3://lake", properties: new Map(), isReadOnly: false, refresh: "1min" };
+  const store = { uri: "s3://lake", properties: new Map(), isReadOnly: false };
   const moved = { ...store, properties: new Map([["endpoint", "new"]]) };
   const known = {
     path: "/lake",

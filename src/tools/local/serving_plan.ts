@@ -42,7 +42,8 @@ export type ServedStore = {
   readonly defined?: ReadonlyMap<string, string>;
   readonly isReadOnly: boolean;
   /** The sync interval, as the value of a property. */
-  readonly refresh: string;
+  /** Left out: the cluster's sync interval. */
+  readonly refresh?: string;
   /** Whether new files of others, too, show only after that interval. Default: false. */
   readonly cachesAbsence?: boolean;
 };
@@ -103,7 +104,7 @@ export function planServing(given: Given, place: Place): ServingPlan | null {
 }
 
 function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): ServedStore | null {
-  const { store, refresh = DEFAULT_REFRESH } = given;
+  const { store, refresh } = given;
   if (store === undefined) {
     for (const option of [
       "endpoint",
@@ -115,7 +116,7 @@ function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): Ser
       if (given[option] !== undefined) throw invalid(`--${option} needs --store`);
     return null;
   }
-  if (parseDurationMs(refresh) === null)
+  if (refresh !== undefined && parseDurationMs(refresh) === null)
     throw invalid(`--refresh takes a time such as 10s or 5min, or -1 for never, not "${refresh}"`);
   const isS3 = /^s3a?:/i.test(store);
   for (const option of ["endpoint", "no-sign-request"] as const)
@@ -129,7 +130,7 @@ function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): Ser
     properties,
     defined: definedOptions(definitions),
     isReadOnly: given.readonly === true,
-    refresh,
+    ...(refresh !== undefined && { refresh }),
     ...(given["negative-cache"] === true && { cachesAbsence: true }),
   };
 }

@@ -66,6 +66,7 @@ import {
   UNFINISHED_MODE,
 } from "./local_folders.ts";
 import { meetsCondition } from "./local_inodes.ts";
+import { requireNoLinkAbove } from "./local_links.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -562,6 +563,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
+      await requireNoLinkAbove(this.#root, clean);
       try {
         const stats = await lstat(clean);
         if (stats.isFile() && !(await meetsCondition(clean, stats, condition)))
@@ -606,6 +608,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
+      await requireNoLinkAbove(this.#root, clean);
       const stats = await lstat(clean).catch(nullIfNowhere);
       if (stats !== null && !stats.isDirectory() && !stats.isSymbolicLink()) return clean;
       const tree = this.#treeFor(check, known);

@@ -13,7 +13,7 @@ export const AGES_MS = [3 * MINUTE_MS, 20 * MINUTE_MS, 120 * MINUTE_MS, 2 * DAY_
 
 /** A site file that sets nothing, on a cluster that has just started. */
 export const DEFAULT_SETTINGS = {
-  syncIntervalMs: -1,
+  syncIntervalMs: MINUTE_MS,
   cachesAbsence: false,
   writesBack: false,
   requiresLogins: false,
@@ -36,7 +36,7 @@ const PACKAGED = {
 
 const DEPLOYMENTS = {
   /** `npm start -- --store s3://bucket/prefix --negative-cache --mount ./files` */
-  readme: () => ({ ...PACKAGED, isNested: true, syncIntervalMs: MINUTE_MS, cachesAbsence: true }),
+  readme: () => ({ ...PACKAGED, isNested: true, cachesAbsence: true }),
   /** The Helm chart with volumes, with or without `security.logins`. */
   chart: (random) => ({ ...PACKAGED, isNested: false, requiresLogins: random.chance(0.6) }),
   defaults: () => ({}),

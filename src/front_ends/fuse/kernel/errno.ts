@@ -41,6 +41,7 @@ const BY_REASON: Readonly<Partial<Record<ErrorReason, ErrnoName>>> = {
   QUOTA_EXCEEDED: "EDQUOT",
   SESSION_ENDED: "EIO",
   TOO_MANY_LINKS: "EMLINK",
+  UNSHOWN_VERSION: "ECANCELED",
 };
 
 const BY_STATUS: Readonly<Record<StatusName, ErrnoName>> = {

@@ -1,5 +1,5 @@
 /**
- * Keeps metadata eviction from dropping the only copy of an S3 object's metadata.
+ * Keeps metadata eviction from dropping the only copy of what users have set on a file.
  *
  * A store may have only the object's bytes, which are useless without a client-side encryption
  * key or a content encoding. Like an unpersisted file, such an inode cannot be reloaded.
@@ -7,6 +7,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { INCIDENTAL_METADATA } from "../../../base/common/object_headers.ts";
 import type { Path } from "../../../base/common/path.ts";
@@ -19,6 +20,7 @@ import { linkTargetOf, specialBitsOf } from "../../model/posix/attributes.ts";
 import { locksOf } from "../../model/session.ts";
 
 const ATTRIBUTE = "rockpool.s3";
+const OWN_PREFIX = "rockpool.";
 const DECODER = new TextDecoder();
 
 /** Digests and the content type do not count: every object has them, and can be read without. */
@@ -35,10 +37,23 @@ function hasObjectMetadata({ xattr }: Inode): boolean {
   }
 }
 
+/** A loaded inode gets the default ACL of its directory again. */
+function hasOwnAcl(view: NamespaceView, inode: Inode): boolean {
+  const parent = view.inode(inode.parentId);
+  const inherited = parent?.kind === "directory" ? parent.defaultAcl : null;
+  const defaultAcl = inode.kind === "directory" ? inode.defaultAcl : null;
+  if (defaultAcl !== null && !isDeepStrictEqual(defaultAcl, inherited)) return true;
+  return inode.acl !== null && !isDeepStrictEqual(inode.acl, inherited?.extended);
+}
+
 /** The metadata without which an inode would be unusable or unprotected; null for none. */
 function atStake(view: NamespaceView, inode: Inode): string | null {
   if (locksOf(view.rows, nodeIdOf(inode)).length > 0) return "locks";
   if (hasObjectMetadata(inode)) return "S3 metadata";
+  if (Object.keys(inode.xattr).some((name) => !name.startsWith(OWN_PREFIX)))
+    return "extended attributes";
+  if (hasOwnAcl(view, inode)) return "ACL";
+  if (inode.extras?.mtime !== undefined && inode.kind === "file") return "modification time";
   if (inode.kind === "directory")
     return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
   // The store has a link that is kept in `rockpool.link` as text.

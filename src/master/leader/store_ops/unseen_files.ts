@@ -80,7 +80,8 @@ export class UnseenFiles {
       const { ufsPath, within } = this.#placeOf(path);
       const unsure: FileInode[] = [];
       const onUnsure = (file: FileInode) => void unsure.push(file);
-      const known = knownIn(view, directory.id, { mounted, onUnsure });
+      const isUnlisted = (id: InodeId) => this.#parts.shown.isLoadedAhead(id);
+      const known = knownIn(view, directory.id, { mounted, onUnsure, isUnlisted });
       const found = await this.#ask(path, (store) => store.findUnknown(within, known));
       if (found === null) return this.#checkOwn(path, unsure);
       const at = `${path}${found.slice(within.length)}` as Path;

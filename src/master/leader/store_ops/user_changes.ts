@@ -3,7 +3,8 @@
  *
  * Preconditions are the versions in the namespace, which may be older than the store's. A command
  * that fails for that reason is repeated once after a sync. So it acts on the version that the
- * store had when the call began, and its own conditions are checked against that version.
+ * store had when the call began, and its own conditions are checked against that version. It fails
+ * instead if its caller may have decided on the former one (sync/shown_versions.ts).
  * @module
  */
 
@@ -26,6 +27,7 @@ import { isStoreFailure } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { type Prepare, SYSTEM } from "../proposer.ts";
 import { asStoreWait } from "../store_wait.ts";
+import type { ShownVersions } from "../sync/shown_versions.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
 import { checkEviction, handOverAll, needingCopies } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
@@ -38,6 +40,7 @@ const COPY_ROUNDS_MAX = 3;
 type Parts = LeaderParts & {
   readonly intents: UfsIntents;
   readonly loader: Pick<UfsLoader, "ensureLoaded">;
+  readonly shown: ShownVersions;
   /** Waits until the under store has all names of a file. */
   readonly persist: (call: Call, fileId: InodeId) => Promise<void>;
 };
@@ -51,13 +54,14 @@ export class UserChanges {
 
   /** See `Proposer.change`. @throws RockpoolError also the store's refusal, or a timeout */
   async run(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
-    const { state, proposer, intents, world } = this.#parts;
+    const { state, proposer, intents, shown, world } = this.#parts;
     const begunMs = world.clock.wallMs() - (call.ageMs ?? 0);
     let command = ifUnchanged(call, wanted);
     // A retried call skips this, since its own change may be among those that wait.
     const prepareAll = async () => {
       requireCapacity(intents, state.view, command);
       command = (await prepare()) ?? command;
+      shown.require(call, command);
       const handovers = handoversBefore(state.view, command);
       if (handovers.length > 0) await this.#handOver(call, command, handovers);
       return command;
@@ -69,11 +73,10 @@ export class UserChanges {
     } catch (error) {
       if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
       const isStale = error.reason === "STALE_VERSION";
-      if (
-        result.value.kind !== "held" ||
-        !(await asStoreWait(call, this.#sync(command, isStale, begunMs)))
-      )
-        throw error;
+      if (result.value.kind !== "held") throw error;
+      const mayRepeat = await asStoreWait(call, this.#sync(command, isStale, begunMs));
+      shown.require(call, command);
+      if (!mayRepeat) throw error;
       mark("change.repeatedAfterSync");
       return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
     }

@@ -95,7 +95,7 @@ export class DirectoryRenewals {
     try {
       if (!isListed && path !== null) await this.#requireAtMost(path, paidKeys);
       const sinceMs = begunMs - intervalMs / 2;
-      await this.#queries.list(id, { sinceMs, walk: null, streams: false });
+      await this.#queries.list(id, { sinceMs, walk: null, streams: false, isUnasked: true });
       mark("sync.renewedByListing");
       policy.noteRenewal(begunMs, this.#queries.now(), begunMs + intervalMs);
       demand.endMs = begunMs;

@@ -13,6 +13,7 @@ type Configured = ReturnType<NamespaceView["pathConfigurations"]>;
 /** The current values for paths without a setting of their own. */
 export type ClusterSettings = {
   readonly syncIntervalMs: () => number;
+  readonly isSyncIntervalSet: () => boolean;
   readonly cachesAbsence: () => boolean;
 };
 
@@ -37,6 +38,10 @@ export class PathSettings {
 
   syncIntervalMs(path: Path): number {
     return this.#ownAt(path).syncIntervalMs ?? this.#cluster.syncIntervalMs();
+  }
+
+  isSyncIntervalSet(path: Path): boolean {
+    return this.#ownAt(path).syncIntervalMs !== null || this.#cluster.isSyncIntervalSet();
   }
 
   cachesAbsence(path: Path): boolean {

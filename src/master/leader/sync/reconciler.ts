@@ -35,6 +35,8 @@ export type Observed = {
   readonly id: InodeId;
   readonly directory: StoreDirectory;
   readonly observation: Observation;
+  /** No caller is going to be shown the result. */
+  readonly isUnasked?: boolean;
 };
 
 export class Reconciler {
@@ -179,8 +181,8 @@ export class Reconciler {
 
   /** Null when there is nothing to journal. */
   #commandFor(observed: Observed, found: readonly Finding[], endsListing: boolean): Command | null {
-    const { state, blockSizeBytes } = this.#parts;
-    const { id: directoryId, observation } = observed;
+    const { state, shown, blockSizeBytes } = this.#parts;
+    const { id: directoryId, directory, observation } = observed;
     invariant(!observation.isVoid, "a void observation is not journaled");
     const inode = state.view.existing(directoryId);
     if (inode.kind !== "directory") return null;
@@ -193,6 +195,7 @@ export class Reconciler {
       differences.every(({ remove }) => remove === undefined || isSettled(state.view, remove)),
       "a sync removes only inodes on which the store is the authority",
     );
+    shown.noteFound(directoryId, directory.path, differences, observed.isUnasked === true);
     // The store may have a name that the listing has lost and the namespace lacks.
     const exists = (name: string) => state.view.childId(directoryId, name) !== null;
     const isListed = endsListing && !inode.isListed && [...observation.changed].every(exists);

@@ -25,6 +25,8 @@ export type ListQuery = {
   readonly walk: WalkHint;
   /** Whether to answer as soon as the first children are loaded. */
   readonly streams: boolean;
+  /** See `Observed`. */
+  readonly isUnasked?: boolean;
 };
 
 type WindowQuery = Omit<ListQuery, "streams">;
@@ -126,7 +128,7 @@ export class StoreQueries {
   /** Follows the running listing, and then another one if that was too old for the call. */
   #follow(id: InodeId, query: ListQuery, calledMs: number, from: string) {
     const shared = this.#listings.get(id);
-    const listing = shared ?? this.#startListing(id, (to) => this.#list(id, query.walk, to));
+    const listing = shared ?? this.#startListing(id, (to) => this.#list(id, query, to));
     const isEarlier = listing.begunMs < calledMs;
     const isTooOld = () => listing === shared && listing.begunMs < query.sinceMs;
     const step = async (known: string): Promise<Loading | undefined> => {
@@ -165,7 +167,8 @@ export class StoreQueries {
       loaded.window = await this.#reconciler.observe(id, "children", async (observed) => {
         const window = await this.#walks.peek(walk, observed.directory, !isReached);
         if (window === null) return null;
-        const { load } = await this.#compare(observed, progress, async () => window, !isReached);
+        const ahead = { ...observed, isUnasked: !isReached };
+        const { load } = await this.#compare(ahead, progress, async () => window, !isReached);
         return load.agreesWithListing() ? window : null;
       });
     };
@@ -173,10 +176,11 @@ export class StoreQueries {
     return loaded.window;
   }
 
-  async #list(id: InodeId, walk: WalkHint, progress: ListingProgress): Promise<void> {
+  async #list(id: InodeId, query: ListQuery, progress: ListingProgress): Promise<void> {
+    const { walk, isUnasked = false } = query;
     const exists = await this.#reconciler.observe(id, "children", async (observed) => {
       const prefetch = () => this.#walks.enter(walk, observed.directory);
-      return (await this.#compare(observed, progress, prefetch)).exists;
+      return (await this.#compare({ ...observed, isUnasked }, progress, prefetch)).exists;
     });
     // If it stayed as an empty directory, readers would take the names that they have for all.
     const vanished = exists === false && progress.hasBegun && this.#parts.state.view.inode(id);

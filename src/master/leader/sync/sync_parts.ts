@@ -6,11 +6,13 @@
 import type { StagingDirectories } from "../durability/staging_directories.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import type { PathSettings } from "./path_settings.ts";
+import type { ShownVersions } from "./shown_versions.ts";
 
 export type SyncParts = LeaderParts & {
   readonly intents: Pick<UfsIntents, "whenClear" | "pendingPaths" | "onConfirmed">;
   readonly staging: Pick<StagingDirectories, "isUnstored">;
   readonly blockSizeBytes: number;
-  /** The interval for calls without one, on paths without a configured one. */
-  readonly syncIntervalMs: () => number;
+  readonly settings: PathSettings;
+  readonly shown: ShownVersions;
 };

@@ -20,7 +20,7 @@ import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryRenewals } from "./directory_renewals.ts";
-import { type ClusterSettings, PathSettings } from "./path_settings.ts";
+import type { PathSettings } from "./path_settings.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, type StoreKnowledge } from "./store_knowledge.ts";
 import { StoreQueries } from "./store_queries.ts";
@@ -36,13 +36,12 @@ const TELL_FAILURE_EVERY_MS = 60_000;
 /** A create in a bucket reuses a lookup of its name that began so recently. */
 const LOOKUP_REUSE_MS = 2000;
 
-type Parts = SyncParts & ClusterSettings;
-
 /** How current the answer to a call must be. */
 export type Freshness = {
   readonly load: LoadMetadata;
   /** See Call. */
   readonly syncIntervalMs: number | undefined;
+  readonly listsCurrent?: boolean | undefined;
   readonly client?: Call["client"];
   readonly times?: Call["times"];
   /** Set by a recursive call. */
@@ -50,11 +49,12 @@ export type Freshness = {
 };
 
 export function freshnessFor(
-  { syncIntervalMs, client, times }: Pick<Call, "syncIntervalMs" | "client" | "times">,
+  call: Pick<Call, "syncIntervalMs" | "listsCurrent" | "client" | "times">,
   load: LoadMetadata = "once",
   walk?: TreeWalk,
 ): Freshness {
-  return { load, syncIntervalMs, client, times, walk };
+  const { syncIntervalMs, listsCurrent, client, times } = call;
+  return { load, syncIntervalMs, listsCurrent, client, times, walk };
 }
 
 /** Whether the call must not query any store. */
@@ -105,16 +105,16 @@ const ONCE = freshnessFor({ syncIntervalMs: -1 });
 const NOW = freshnessFor({ syncIntervalMs: 0 });
 
 export class UfsLoader {
-  readonly #parts: Parts;
+  readonly #parts: SyncParts;
   readonly #settings: PathSettings;
   readonly #queries: StoreQueries;
   readonly #known: StoreKnowledge;
   readonly #renewals: DirectoryRenewals;
   #toldFailureMs = -Infinity;
 
-  constructor(parts: Parts) {
+  constructor(parts: SyncParts) {
     this.#parts = parts;
-    this.#settings = new PathSettings(parts.state.view, parts);
+    this.#settings = parts.settings;
     this.#queries = new StoreQueries(parts);
     this.#known = this.#queries.known;
     this.#renewals = new DirectoryRenewals(parts, this.#queries);
@@ -262,6 +262,13 @@ export class UfsLoader {
     return (
       inode.isInUfs && store?.capabilities.disks !== undefined && this.#queries.isLink(inode.id)
     );
+  }
+
+  /** Like `ensureLoaded`, before a path is listed. A file is its own listing. */
+  ensureLoadedForListing(path: Path, freshness: Freshness): Work {
+    const isFile = this.#isCurrent(path, freshness) && targetOf(this.#walk(path))?.kind === "file";
+    const syncs = isFile && !isBarred(freshness) && !this.#isStaging(path, freshness);
+    return this.ensureLoaded(path, syncs ? { ...freshness, syncIntervalMs: 0 } : freshness);
   }
 
   /** Loads the direct children of a directory; with "once", only if this was never done. */
@@ -424,7 +431,7 @@ export class UfsLoader {
     if (this.#isStaging(path, freshness)) return;
     // A first listing may take longer than the interval, and is followed all the same.
     const isSynced = directory.isListed || this.#intervalAt(path, freshness) === 0;
-    const sinceMs = isSynced ? this.#sinceMs(path, freshness) : CACHED;
+    const sinceMs = isSynced ? this.#listedSinceMs(path, freshness) : CACHED;
     if (directory.isListed && sinceMs === CACHED) return;
     if (this.#known.isOwn(directory, sinceMs) && this.#settings.cachesAbsence(path)) return;
     const walk = this.#walkAt(path, freshness);
@@ -441,7 +448,7 @@ export class UfsLoader {
   /** Windows of earlier calls serve only a call that accepts answers of their age. */
   #walkAt(path: Path, freshness: Freshness): WalkHint {
     const { walk = null, client } = freshness;
-    if (walk !== null || client === undefined) return walk;
+    if (walk !== null || client === undefined || this.#isCurrent(path, freshness)) return walk;
     const intervalMs = this.#intervalAt(path, freshness);
     return intervalMs < 0 || intervalMs >= WINDOW_TTL_MS ? { detectFor: client } : null;
   }
@@ -449,6 +456,15 @@ export class UfsLoader {
   /** Only a call that insists on a sync looks in the store for a job's own staging directory. */
   #isStaging(path: Path, freshness: Freshness): boolean {
     return this.#parts.staging.isUnstored(path) && this.#intervalAt(path, freshness) !== 0;
+  }
+
+  #isCurrent(path: Path, { listsCurrent, syncIntervalMs }: Freshness): boolean {
+    if (listsCurrent !== true || syncIntervalMs !== undefined) return false;
+    return !this.#settings.isSyncIntervalSet(path);
+  }
+
+  #listedSinceMs(path: Path, freshness: Freshness): number {
+    return this.#isCurrent(path, freshness) ? this.#queries.now() : this.#sinceMs(path, freshness);
   }
 
   #sinceMs(path: Path, freshness: Freshness): number {

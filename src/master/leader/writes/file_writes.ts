@@ -170,7 +170,10 @@ export class FileWrites {
     if (isStaged(open)) return;
     // Programs that wait for a marker would take an incomplete one for success.
     if (open.writeType !== "cache") await markers.before(call, path, open);
-    if (isOverwrite) return this.#parts.loader.syncReplaced(path);
+    if (isOverwrite) {
+      await this.#parts.loader.syncReplaced(path);
+      return this.#parts.shown.require(call, open); // also for a lease that is not journaled
+    }
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;

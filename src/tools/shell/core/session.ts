@@ -258,9 +258,7 @@ export class Session {
         "A path is empty",
         'Give an absolute path; "/" is the root',
       );
-    const { scheme, authority, path: written } = parseUri(argument);
-    // Spaces before the first slash cannot be part of a name; all others can.
-    const path = written.trimStart();
+    const { scheme, authority, path } = parseUri(argument);
     if (scheme !== "" && scheme !== "alluxio" && scheme !== "alluxio-ft")
       throw new RockpoolError(
         "INVALID_ARGUMENT",

@@ -282,6 +282,24 @@ function ttlActionOf(text: string | undefined): TtlAction {
   );
 }
 
+/** A TTL counts from a file's creation, so the default action would delete older ones at once. */
+async function requireYounger(session: Session, target: Target, ttlMs: number): Promise<void> {
+  const { files, path } = target;
+  const { signal } = session.console;
+  const check = (status: FileStatus) => {
+    if (status.createdMs + ttlMs > Date.now()) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${visible(status.path)} is older than this TTL, and would be deleted from its under store at once`,
+      "Give --action delete if you want that, or --action free to drop only the cached bytes",
+    );
+  };
+  const top = await files.getStatus(path, { signal });
+  check(top);
+  if (!top.isDirectory) return;
+  for await (const status of files.listStatus(path, { isRecursive: true, signal })) check(status);
+}
+
 const setTtl: Command = {
   usage: "[--action delete|free|delete_alluxio] <path> <time to live>",
   summary: "Sets a new TTL value for the file at path.",
@@ -289,7 +307,7 @@ const setTtl: Command = {
     {
       names: ["action"],
       value: "delete|free|delete_alluxio",
-      help: "action when the TTL ends (default: delete)",
+      help: "action when the TTL ends (default: delete, unless that would be at once)",
     },
   ],
   argumentsMin: 2,
@@ -306,7 +324,10 @@ const setTtl: Command = {
     const ttlAction = ttlActionOf(given.value("action"));
     if (given.values("action").some((text) => ttlActionOf(text) !== ttlAction))
       throw new UsageError("Give one --action");
-    await forEachOf(await expandToRemove(session, [argument]), async (target) => {
+    const targets = await expandToRemove(session, [argument]);
+    if (!given.has("action"))
+      for (const target of targets) await requireYounger(session, target, ttlMs);
+    await forEachOf(targets, async (target) => {
       await change(session, target, { ttlMs, ttlAction }, true);
       await sayNames(
         session.console,

@@ -1,0 +1,162 @@
+/**
+ * Keeps deletes and overwrites from destroying what nobody has seen.
+ *
+ * A file that was read or listed within the sync interval may be what a program has decided on. If
+ * a sync replaces it, the new version is *unshown* until it is read or listed, or one change has
+ * failed for it. Other files are replaced and deleted at once, as in a bucket.
+ *
+ * Nothing here is replicated. A new leader takes the files of earlier ones as just shown.
+ * @module
+ */
+import { BoundedMap } from "../../../base/common/bounded_map.ts";
+import { RockpoolError } from "../../../base/common/errors.ts";
+import { containerIdOf, type InodeId } from "../../../base/common/ids.ts";
+import { mark } from "../../../base/common/marks.ts";
+import { childOf, isWithin, type Path } from "../../../base/common/path.ts";
+import { destroyedBy } from "../../commands/store_ops/destroyed.ts";
+import type { Call } from "../../model/api.ts";
+import type { Command } from "../../model/command.ts";
+import type { Inode } from "../../model/inode.ts";
+import { targetOf } from "../../model/inode_tree.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import type { Difference } from "./difference.ts";
+import type { PathSettings } from "./path_settings.ts";
+
+const ENTRIES_MAX = 100_000;
+/** Also with a shorter interval, a program takes time between its read and its write. */
+const WINDOW_MIN_MS = 60_000;
+
+type Parts = Pick<LeaderParts, "state" | "journal" | "world" | "proposer"> & {
+  readonly settings: PathSettings;
+};
+
+/** The unshown versions in one directory. */
+type Unshown = { readonly fingerprints: Map<string, string>; readonly untilMs: number };
+
+export class ShownVersions {
+  readonly #parts: Parts;
+  /** When a file was last read, or a directory listed. */
+  readonly #shownMs = new BoundedMap<InodeId, number>(ENTRIES_MAX, (shownMs) => {
+    this.#forgottenMs = shownMs;
+  });
+  readonly #unshown = new Map<InodeId, Unshown>();
+  /** Directories that have got files from a listing for which nobody had asked. */
+  readonly #loadedAhead = new BoundedMap<InodeId, true>(ENTRIES_MAX);
+  /** Until then, any file may have been shown. */
+  #forgottenMs = -Infinity;
+  #term = { begunMs: -Infinity, firstContainerId: 0 };
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    const begin = () => {
+      const firstContainerId = parts.state.view.ids().nextContainerId;
+      this.#term = { begunMs: this.#now(), firstContainerId };
+    };
+    parts.journal.onLeadership(({ kind }) => kind === "gained" && begin());
+    if (parts.journal.isServing()) begin();
+  }
+
+  noteRead({ id, parentId, name }: Inode): void {
+    this.#shownMs.setNewest(id, this.#now());
+    this.#unshown.get(parentId)?.fingerprints.delete(name);
+  }
+
+  noteListed(directoryId: InodeId): void {
+    this.#shownMs.setNewest(directoryId, this.#now());
+    this.#unshown.delete(directoryId);
+    this.#loadedAhead.delete(directoryId);
+  }
+
+  /** Called before a sync journals what it has found in a directory. */
+  noteFound(id: InodeId, path: Path, differences: readonly Difference[], isAhead: boolean): void {
+    for (const { remove, add } of differences) {
+      if (add === undefined || add.isDirectory) continue;
+      if (remove?.kind === "file") this.#noteReplaced(remove, path, add.fingerprint);
+      else if (isAhead) this.#loadedAhead.setNewest(id, true);
+    }
+  }
+
+  #noteReplaced(old: Inode, directory: Path, fingerprint: string): void {
+    const windowMs = Math.max(WINDOW_MIN_MS, this.#parts.settings.syncIntervalMs(directory));
+    const known = this.#unshown.get(old.parentId);
+    const earlierMs = known?.fingerprints.has(old.name) === true ? known.untilMs : -Infinity;
+    const untilMs = Math.max(this.#lastShownMs(old) + windowMs, earlierMs);
+    if (untilMs <= this.#now()) return;
+    if (known === undefined) this.#dropExpired();
+    const fingerprints = (known?.fingerprints ?? new Map()).set(old.name, fingerprint);
+    this.#unshown.set(old.parentId, {
+      fingerprints,
+      untilMs: Math.max(untilMs, known?.untilMs ?? -Infinity),
+    });
+  }
+
+  #lastShownMs({ id, parentId }: Inode): number {
+    const { begunMs, firstContainerId } = this.#term;
+    return Math.max(
+      this.#shownMs.get(id) ?? -Infinity,
+      this.#shownMs.get(parentId) ?? -Infinity,
+      this.#forgottenMs,
+      containerIdOf(id) < firstContainerId ? begunMs : -Infinity,
+    );
+  }
+
+  /** Looks only at the oldest directories, so that a sync of many stays linear. */
+  #dropExpired(): void {
+    for (const [id, { untilMs }] of this.#unshown) {
+      if (untilMs > this.#now()) return;
+      this.#unshown.delete(id);
+    }
+  }
+
+  /** Whether a directory has files that only a listing ahead of its readers has loaded. */
+  isLoadedAhead(directoryId: InodeId): boolean {
+    return this.#loadedAhead.get(directoryId) === true;
+  }
+
+  /**
+   * Fails a change once if it would destroy unshown versions. One that is invalid gets its own error.
+   * @throws RockpoolError FAILED_PRECONDITION with the reason UNSHOWN_VERSION
+   */
+  require({ principal, isPipelined }: Call, command: Command): void {
+    if (this.#unshown.size === 0) return;
+    const { state, proposer } = this.#parts;
+    const destroyed = destroyedBy(state.view, command);
+    const found = destroyed === null ? [] : [...this.#unshownWithin(destroyed)];
+    const [first] = found;
+    if (first === undefined || !(isPipelined === true || proposer.isValid(principal, command)))
+      return;
+    for (const { file } of found) this.noteRead(file);
+    mark("change.refusedAsUnshown");
+    const others = found.length > 1 ? ` (and ${found.length - 1} more files)` : "";
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${first.path}${others} was changed in the under store after it was read or listed here, and stays. Look at the new version, and repeat the change if it is still wanted`,
+      "",
+      { reason: "UNSHOWN_VERSION" },
+    );
+  }
+
+  *#unshownWithin(top: Path): Iterable<{ file: Inode; path: Path }> {
+    const { view } = this.#parts.state;
+    const target = targetOf(view.walk(top));
+    if (target?.kind === "file" && this.#isUnshown(target)) yield { file: target, path: top };
+    if (target?.kind !== "directory" || target.childCount === 0) return;
+    for (const [id, { fingerprints }] of this.#unshown) {
+      const directory = view.pathOf(id);
+      if (directory === null || !isWithin(top, directory)) continue;
+      for (const name of fingerprints.keys()) {
+        const file = view.child(id, name);
+        if (file !== null && this.#isUnshown(file)) yield { file, path: childOf(directory, name) };
+      }
+    }
+  }
+
+  #isUnshown({ parentId, name, ufsFingerprint }: Inode): boolean {
+    const known = this.#unshown.get(parentId);
+    return known?.fingerprints.get(name) === ufsFingerprint && known.untilMs > this.#now();
+  }
+
+  #now(): number {
+    return this.#parts.world.clock.monotonicMs();
+  }
+}
