@@ -25,6 +25,7 @@ const CLOUD = "org.apache.spark.internal.io.cloud";
 
 type Route = { readonly base: string; readonly settings?: object; readonly requestsMax?: number };
 
+const SQL = "org.apache.spark.sql.execution.datasources";
 const ROUTES: Readonly<Record<string, Route>> = {
   rockpool: { base: `alluxio://ebj@rockpool/${BUCKET}`, requestsMax: 500 },
   "negative-cache": { base: `alluxio://ebj@rockpool/${BUCKET}`, requestsMax: 250 },
@@ -46,7 +47,9 @@ async function sparkSettings(cluster: LocalCluster, endpoint: string) {
     ...ours,
     ...s3aSettings(endpoint, ACCESS_KEY, SECRET_KEY, "spark.hadoop."),
     [path]: `${ours[path]}:${s3aForSpark()}`,
-    "spark.hadoop.fs.s3a.directory.marker.retention": "keep", // the default since Hadoop 3.4
+    "spark.hadoop.fs.s3a.committer.name": "file",
+    "spark.sql.sources.commitProtocolClass": `${SQL}.SQLHadoopMapReduceCommitProtocol`,
+    "spark.sql.parquet.output.committer.class": "org.apache.parquet.hadoop.ParquetOutputCommitter",
     "spark.master": "local[1]",
     "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
     "spark.ui.enabled": "false",
@@ -55,7 +58,6 @@ async function sparkSettings(cluster: LocalCluster, endpoint: string) {
   };
 }
 
-/** With the sync interval that `--store` sets. */
 async function mountBucket(cluster: LocalCluster, files: FileSystem, endpoint: string) {
   const mounted = await cluster.cli(
     "fs",
@@ -67,7 +69,6 @@ async function mountBucket(cluster: LocalCluster, files: FileSystem, endpoint: s
   assert.equal(mounted.exit, 0, mounted.stderr);
   const set = (path: string, key: string, value: string) =>
     files.setPathDefaults(path, new Map([[key, value]]));
-  await set(`/${BUCKET}`, "alluxio.user.file.metadata.sync.interval", "1min");
   if (selected.includes("negative-cache"))
     await set(`/${BUCKET}/negative-cache`, "rockpool.user.metadata.negative.cache", "true");
 }

@@ -3,6 +3,7 @@
  * scratch folders are here, also while leading masters are killed.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -11,6 +12,7 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { fetchJars } from "../interop/java_client.ts";
+import { JAVA_17 } from "../jdk.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { canRun, clientJar, OPEN_MODULES } from "./engine.ts";
 import { killLeadersDuring } from "./interruption.ts";
@@ -96,7 +98,7 @@ describe("Hive with the unmodified Alluxio 2.9.4 client", { skip: !isReady }, ()
     const flags = ["-Xmx1g", "-XX:+UseSerialGC", ...OPEN_MODULES];
     const words = [...flags, CLI, "-e", statements.join("; ")];
     const env = { ...process.env, CLASSPATH: classpath };
-    const { stdout } = await run("java", words, { cwd: folder, env });
+    const { stdout } = await run(JAVA_17, words, { cwd: folder, env });
     return stdout.trimEnd().split("\n");
   }
 

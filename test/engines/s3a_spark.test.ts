@@ -26,6 +26,7 @@ describe("Spark on a cached bucket", { skip: !(canRunSpark() && canRunS3a()) }, 
       ...printed,
       ...s3aSettings(bucket.minio.endpoint, ACCESS_KEY, SECRET_KEY, "spark.hadoop."),
       [path]: `${printed[path]}:${s3aForSpark()}`,
+      "spark.hadoop.fs.s3a.committer.name": "file",
       "spark.master": "local[1]", // retries no task
       "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
       "spark.sql.files.maxPartitionBytes": "16m", // four files a task

@@ -41,6 +41,8 @@ function settings(masters: readonly string[]): Readonly<Record<string, string>> 
     ...Object.fromEntries(addresses),
     // A file that stays open, and grows, while leaders come and go.
     "spark.eventLog.enabled": "true",
+    "spark.eventLog.rolling.enabled": "false",
+    "spark.eventLog.compress": "false",
     "spark.eventLog.dir": `alluxio://${masters.join(";")}${EVENTS}`,
     // Executors are processes of their own, as in a real cluster.
     "spark.master": "local-cluster[2,1,640]",
@@ -138,7 +140,7 @@ describe("Spark with the unmodified Alluxio 2.9.4 client", { skip: !isReady }, (
 
   // Alluxio's class for the newer of Hadoop's two interfaces, which Spark prefers for checkpoints,
   // takes no list of masters.
-  const managers = "org.apache.spark.sql.execution.streaming";
+  const managers = "org.apache.spark.sql.execution.streaming.checkpointing";
   const streams = {
     "a logical name": {
       base: () => `alluxio://ebj@${NAME}/stream-1`,

@@ -10,6 +10,7 @@ import org.apache.flink.connector.file.src.reader.TextLineInputFormat;
 import org.apache.flink.core.fs.FileSystem;
 import org.apache.flink.core.fs.Path;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
+import org.apache.flink.streaming.api.legacy.io.TextOutputFormat;
 import org.apache.flink.util.CloseableIterator;
 
 /** Flink jobs in a small cluster of their own: `Jobs NAME BASE … KEY=VALUE …`, with Flink's settings at the end. The last line of output is the result. */
@@ -33,8 +34,9 @@ public final class Jobs {
   /** Writes numbers as lines of text, and reads them: count and sum. */
   private static void batch(StreamExecutionEnvironment flink, String base, long rows) throws Exception {
     flink.setRuntimeMode(RuntimeExecutionMode.BATCH);
-    flink.fromSequence(0, rows - 1).map(number -> "row " + number).returns(Types.STRING)
-        .writeAsText(base + "/numbers", FileSystem.WriteMode.OVERWRITE);
+    TextOutputFormat<String> text = new TextOutputFormat<>(new Path(base + "/numbers"));
+    text.setWriteMode(FileSystem.WriteMode.OVERWRITE);
+    flink.fromSequence(0, rows - 1).map(number -> "row " + number).returns(Types.STRING).writeUsingOutputFormat(text);
     flink.execute();
     FileSource<String> lines = FileSource.forRecordStreamFormat(new TextLineInputFormat(), new Path(base + "/numbers")).build();
     long count = 0;

@@ -7,8 +7,8 @@
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <hive.version>4.2.1</hive.version>
-    <hadoop.version>3.5.0</hadoop.version>
+    <hive.version>4.0.1</hive.version>
+    <hadoop.version>3.3.6</hadoop.version>
   </properties>
   <dependencies>
     <dependency>
