@@ -415,7 +415,7 @@ export const PLANTED_BUGS = [
     plot: "storing",
     seed: 1,
     file: "src/master/leader/writes/block_uploads.ts",
-    find: "begun.uploadId !== keptId",
-    replace: "false",
+    find: "upload.begun.map((begun) => [begun.uploadId, begun])",
+    replace: "[]",
   },
 ];

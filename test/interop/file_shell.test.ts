@@ -34,7 +34,7 @@ describe("Alluxio's shell for files", {
     return stdout;
   }
 
-  test("changes in the under store are seen by the interval, by ls -f and by loadMetadata -F", async () => {
+  test("changes in the under store are seen by a listing, by the interval, by ls -f and by loadMetadata -F", async () => {
     const folder = join(cluster.dir, "underFSStorage", "d");
     const put = (name: string, text: string) => writeFileSync(join(folder, name), text);
     mkdirSync(folder);
@@ -42,12 +42,13 @@ describe("Alluxio's shell for files", {
     assert.equal(await shell("cat", "/d/f"), "first");
     assert.match(await shell("ls", "/d"), /\/d\/f[\s\S]*\/d\/g/);
     put("f", "second");
-    rmSync(join(folder, "g"));
-    assert.match(await shell("ls", "/d"), /\/d\/g/);
     const now = ["-Dalluxio.user.file.metadata.sync.interval=0"];
     const impatient = new AlluxioShells(cluster.masters, cluster.dir, now);
     assert.equal((await impatient.run("fs", "cat", "/d/f")).stdout, "second");
     await impatient.close();
+    put("f", "second, grown");
+    rmSync(join(folder, "g"));
+    assert.match(await shell("ls", "/d"), /^[^\n]* 13 [^\n]*\/d\/f \n$/);
     put("h", "new");
     const listing = await shell("ls", "-f", "/d");
     assert.match(listing, /\/d\/f[\s\S]*\/d\/h/);

@@ -405,6 +405,8 @@ describe("the S3 API", () => {
         (error: Error) => error.name,
       );
       assert.equal(readFileSync(local, "utf8"), "theirs");
+      await files.getStatus(`/${CopySource}`, { syncIntervalMs: 0 });
+      assert.equal(String(await files.readFile(`/${CopySource}`)), "theirs");
       return outcome;
     };
     after(() => client.send(new DeleteObjectCommand({ Bucket, Key })));
@@ -422,6 +424,18 @@ describe("the S3 API", () => {
       const removeMany = (ETag: string) =>
         client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects: [{ Key, ETag }] } }));
       await outcomeOf(removeMany);
+    });
+
+    test("fails a write or deletion once, if the old version was just read", async () => {
+      const afterRead = (change: () => Promise<unknown>) => async () => {
+        const { Body } = await client.send(new GetObjectCommand({ Bucket, Key }));
+        assert.equal(await Body?.transformToString(), "old");
+        await change();
+      };
+      const put = () => client.send(new PutObjectCommand({ Bucket, Key, Body: "new" }));
+      const remove = () => client.send(new DeleteObjectCommand({ Bucket, Key }));
+      for (const change of [put, remove])
+        assert.equal(await outcomeOf(afterRead(change)), "OperationAborted");
     });
 
     test("stays when the object is copied onto itself to change its metadata", async () => {

@@ -1,6 +1,7 @@
 /**
- * Reads an XML document into a tree of elements. Text is not trimmed, and a literal line end becomes
- * LF, as XML demands. A DOCTYPE is refused, so a document can neither grow nor refer to other files.
+ * Reads an XML document into a tree of elements. Text is not trimmed, and a literal line end
+ * becomes LF, as XML demands. A DOCTYPE is refused, so a document can neither grow nor refer to
+ * other files.
  * @module
  */
 import { createRequire } from "node:module";

@@ -59,7 +59,7 @@ export type Call = {
   readonly syncIntervalMs?: number;
   /** Unless an interval is set, each listing asks the store, since engines plan from lengths. */
   readonly listsCurrent?: boolean;
-  /** A mount syncs a file before it overwrites it, and compares it with the version that it has read. */
+  /** A mount syncs a file before it overwrites it, and compares the versions itself. */
   readonly isOfMount?: boolean;
   /**
    * When the client disconnected, by the monotonic clock; null while it is connected. Left out for

@@ -12,6 +12,7 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
+import { poll } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockChange } from "../api/worker_api.ts";
@@ -44,6 +45,9 @@ import { type Reservation, Reservations } from "./reservations.ts";
 import { type BlockHold, lend } from "./short_circuit.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { TierMoves } from "./tier_moves.ts";
+
+/** Lists of pinned files come every second, while a master leads. */
+const SETTLING = { everyMs: 100, timeoutMs: 5000 };
 
 /** A block that begins with all bytes of its base. */
 export type Extension = {
@@ -810,11 +814,18 @@ export class BlockStore {
     return true;
   }
 
+  /** A block that was just stored stays protected until the next list of pinned files. */
+  async #whenSettled(): Promise<void> {
+    const { clock, timers } = this.#deps;
+    await poll(() => !this.#tiers.isSettling(clock.monotonicMs()), { ...SETTLING, timers });
+  }
+
   /** Removes every block that may be evicted. @returns the number of removed blocks */
   async removeAll(): Promise<number> {
     await this.recovery.listed;
     const search = this.#space.newSearch();
     await search.ask(this.#tiers.undecided(search));
+    await this.#whenSettled();
     let count = 0;
     for (const entry of this.#tiers.evictable(this.#deps.clock.monotonicMs())) {
       // While others were removed, it may have been evicted, written again, or opened by a reader.

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { parseAclEntries } from "../../../base/common/acl.ts";
+import { instantOf } from "../../../base/common/posix.ts";
 import { at, NO_CHANGE, STATUS, until } from "../../namespace/master_fixture.ts";
 import { createMaster, newFolder, rejects, root } from "../ufs_fixture.ts";
 
@@ -54,6 +56,34 @@ for (const path of [at("/b"), at("/b/object")]) {
     assert.equal(await metadata(), ENCRYPTED);
   });
 }
+
+type Master = ReturnType<typeof createMaster>;
+const FILE = at("/f");
+
+for (const [what, set] of Object.entries({
+  "extended attributes": ({ fileSystem }: Master) =>
+    fileSystem.setAttribute(root, FILE, {
+      ...NO_CHANGE,
+      xattr: { strategy: "UNION_REPLACE", xattr: { "user.origin": Buffer.from("survey") } },
+    }),
+  "modification time": ({ posix }: Master) =>
+    posix.setAttributes(root, FILE, { mtime: instantOf(1_000_000) }),
+  ACL: ({ fileSystem }: Master) =>
+    fileSystem.setAcl(root, FILE, {
+      action: "MODIFY",
+      entries: parseAclEntries("user:ann:r--", { hasBits: true, isDefault: false }),
+      isRecursive: false,
+    }),
+}))
+  test(`a file is evicted with its ${what} only when unchecked`, async () => {
+    const master = createMaster();
+    master.put("f");
+    await master.fileSystem.getStatus(root, FILE, STATUS);
+    await master.fileSystem.remove(root, FILE, EVICT);
+    await set(master);
+    await rejects(master.fileSystem.remove(root, FILE, EVICT), "FAILED_PRECONDITION", RegExp(what));
+    await master.fileSystem.remove(root, FILE, { ...EVICT, isUnchecked: true });
+  });
 
 test("a store with such an object is evicted only when unchecked", async () => {
   const { fileSystem, metadata } = await withObject(ENCRYPTED, { isMounted: true });

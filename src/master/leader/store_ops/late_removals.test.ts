@@ -12,6 +12,7 @@ for (const path of ["/d/f", "/d"])
       const { ufs, put, world, fileSystem, root: folder } = createMaster();
       for (const name of ["d/f", "d/g"]) put(name, "ours");
       await list({ fileSystem }, "/", { isRecursive: true });
+      world.pass(60_000); // after which the listing protects no newer version
       const rewrite = () => {
         world.pass(1000);
         put("d/f", "of others");

@@ -243,6 +243,7 @@ test("a file that is renamed while it is written costs no old file before it is 
 test("a waiting file replaces what others wrote before it, and nothing that they wrote since", async () => {
   const fixture = await withOld();
   fixture.put("d/f", "of others");
+  await assert.rejects(replace(fixture), { reason: "UNSHOWN_VERSION" });
   await replace(fixture);
   await persistNext(fixture, "newer");
   assert.equal(textAt(fixture, "d/f"), "newer");

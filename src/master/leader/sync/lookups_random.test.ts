@@ -4,11 +4,13 @@
  * determines a run exactly: `ROCKPOOL_LOOKUP_SEED=17` runs one, `ROCKPOOL_LOOKUP_SEEDS=5000` that
  * many.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { SeededRandom } from "../../../consensus/raft/testing.ts";
 import type { Call } from "../../model/api.ts";
+import { READ } from "../../model/permissions.ts";
 import {
   at,
   CREATE_FILE,
@@ -27,6 +29,7 @@ const CHANGES = ["through", "cache", "async", "remove", "rename", "drop", "put",
 type Change = (typeof CHANGES)[number];
 
 const now: Call = { ...root, syncIntervalMs: 0 };
+const OPEN = { ...STATUS, accessBits: READ };
 const WRITE = { ...CREATE_FILE, blockSizeBytes: 1e6, isOverwrite: true };
 
 /** The true state of a path. It is replaced as a whole, so a reader can tell that it has lasted. */
@@ -97,7 +100,7 @@ class Run {
 
   async #lookUp(call: Call, path: string): Promise<void> {
     const before = this.#truthAt(path);
-    const info = await this.#master.fileSystem.getStatus(call, at(path), STATUS).catch((error) => {
+    const info = await this.#master.fileSystem.getStatus(call, at(path), OPEN).catch((error) => {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
     });
     this.#judge(call, "a lookup", path, before, info?.lengthBytes ?? null);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { READ } from "../../model/permissions.ts";
 import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
 import { createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
@@ -110,6 +111,16 @@ test("a listing for an engine asks the store, and others use the cache", async (
   master.put("d/f", "third");
   master.world.pass(1);
   assert.equal(await lengthAt("/d/f", true), 5);
+});
+
+test("while the store is away, a listing answers for a new name", async () => {
+  const master = await replacedAfter((one) => list(one, "/d"));
+  master.ufs.before = () => {
+    throw new RockpoolError("UNAVAILABLE", "The store is away");
+  };
+  const call = { ...root, syncIntervalMs: MINUTE_MS };
+  await master.fileSystem.createFile(call, at("/d/new"), CREATE_FILE);
+  assert.ok(master.ufs.calls.at(-1)?.endsWith("/d/new"), "the store was asked");
 });
 
 test("no delete goes through a link of the store, and the link itself can be removed", async () => {

@@ -114,7 +114,7 @@ export class ShownVersions {
   }
 
   /**
-   * Fails a change once if it would destroy unshown versions. One that is invalid gets its own error.
+   * Fails a change once if it would destroy unshown versions. An invalid one gets its own error.
    * @throws RockpoolError FAILED_PRECONDITION with the reason UNSHOWN_VERSION
    */
   require({ principal, isPipelined }: Call, command: Command): void {

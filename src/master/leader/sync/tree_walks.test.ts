@@ -14,7 +14,7 @@ import {
   type MasterFixture,
   STATUS,
 } from "../../namespace/master_fixture.ts";
-import { REMOVE, root } from "../ufs_fixture.ts";
+import { ended, REMOVE, root } from "../ufs_fixture.ts";
 import { WINDOW_TTL_MS } from "./tree_walks.ts";
 
 const s3 = new FakeS3();
@@ -177,6 +177,16 @@ for (const report of ["no", "a late", "another client's"])
     assert.deepEqual(await list(master, "/t/d13", {}, newClient()), ["/t/d13/new"]);
   });
 
+test("a tree that was only leased ahead is not deleted until it is listed", async () => {
+  const { master, report } = await leasingMaster();
+  const remove = () => master.fileSystem.remove(root, at("/t/d13"), REMOVE);
+  await assert.rejects(ended(master.world, remove()), /not in sync/);
+  assert.ok(s3.objects.has("t/d13/f0"));
+  await report();
+  await remove();
+  assert.ok(!s3.objects.has("t/d13/f0"));
+});
+
 test("a report hides no file that was unloaded since", async () => {
   const { master, report } = await leasingMaster();
   await master.fileSystem.remove(root, at("/t/d13/f0"), { ...REMOVE, isAlluxioOnly: true });
@@ -224,4 +234,10 @@ for (const [kind, lengthBytes, lookupCount] of [
     }
     assert.equal(s3.asked.filter((one) => one.startsWith("HEAD t/f")).length, lookupCount);
     assert.equal(directory().isListed, kind === "large");
+    // Nobody has been shown the listing that saved the lookups.
+    if (kind === "large")
+      await assert.rejects(
+        ended(master.world, master.fileSystem.remove(root, at("/t"), REMOVE)),
+        /not in sync/,
+      );
   });

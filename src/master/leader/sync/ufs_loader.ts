@@ -201,7 +201,13 @@ export class UfsLoader {
     if (this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
     if (sinceMs === CACHED) return this.#load(path, { sinceMs, made, isWrite: true });
-    const load = () => this.#load(path, { sinceMs, made: null, isWrite: true });
+    const lookUp = () => this.#load(path, { sinceMs, made: null, isWrite: true });
+    // While the store is away, a listing answers for it.
+    const load = () => {
+      const isListed = missingOn(this.#walk(path), false)?.parent.isListed === true;
+      if (!isListed || this.#intervalAt(path, freshness) === 0) return lookUp();
+      return this.#orCached(path, NOW, async () => lookUp());
+    };
     return andThen(this.#sync(path, freshness, sinceMs), () =>
       andThen(this.#renewForAbsent(path, freshness, sinceMs), load),
     );

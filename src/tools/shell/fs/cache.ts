@@ -9,6 +9,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/
 import { visible } from "../../../base/common/visible.ts";
 import { forEachLimited } from "../../../base/world/concurrency.ts";
 import type { FileSystem, ListOptions } from "../../../client/file_system.ts";
+import { AS_KNOWN } from "../../../client/options.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import {
@@ -108,7 +109,7 @@ function threadsOf(given: ParsedArguments): number {
  * that only workers have, also those that are written at this moment.
  */
 async function repairOne(files: FileSystem, path: string): Promise<void> {
-  const status = await files.getStatus(path);
+  const status = await files.getStatus(path, AS_KNOWN);
   if (!status.isPersisted)
     throw new RockpoolError(
       "FAILED_PRECONDITION",

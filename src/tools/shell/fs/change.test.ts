@@ -63,13 +63,19 @@ test("fs rm and setTtl take only directories for a wildcard with a slash at its 
   for (const [line, exit, paths] of [
     ["rm -R /d/*/", 0, ["/d/sub"]],
     ["rm -R /d/*/.", 0, ["/d/sub"]],
-    ["setTtl /d/*/ 1d", 0, ["/d/sub"]],
+    ["setTtl --action delete /d/*/ 1d", 0, ["/d/sub"]],
+    // Without an action, a TTL that has ended is refused.
+    ["setTtl /d/*/ 1d", 255, []],
+    ["setTtl /d/*/ 36500d", 0, ["/d/sub"]],
     ["rm -R /d/f*/", 255, []],
     ["rm -R /d/*", 0, ["/d/file", "/d/sub"]],
   ] as const) {
     const result = await run("fs", address, ...line.split(" "));
     assert.deepEqual([result.exit, taken.splice(0)], [exit, paths], line);
   }
+  const spaced = await run("fs", address, "rm", "-R", " /d");
+  assert.match(spaced.said, /must be absolute/);
+  assert.deepEqual(taken, []);
 });
 
 test("fs setTtl refuses two actions, of which Alluxio takes the first", async () => {
