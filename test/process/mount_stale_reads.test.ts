@@ -26,6 +26,7 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
 
   async function cache(name: string): Promise<void> {
     await mounted.files.writeFile(`/${name}`, "old\n", { writeType: "CACHE_THROUGH" });
+    await mounted.files.getStatus(`/${name}`); // the sync interval begins
   }
 
   async function outdate(name: string): Promise<void> {
@@ -138,9 +139,9 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
   });
 
   test("a file that nobody has read goes by its name", async () => {
-    await outdate("unread");
-    await sh("rm unread");
-    assert.equal(existsSync(inStore("unread")), false);
+    await outdate("unlisted/unread");
+    await sh("rm unlisted/unread");
+    assert.equal(existsSync(inStore("unlisted/unread")), false);
   });
 
   test("an open file that they have removed is replaced", async () => {

@@ -47,6 +47,7 @@ describe("changes in the under store", () => {
     assert.deepEqual(namesIn(await run("ls", "-f", "/d")), ["/d/changed", "/d/new"]);
 
     cluster.kill("master", await cluster.leader(), "SIGKILL");
+    assert.equal(await run("cat", "/d/changed"), "then");
     put("d/changed", "last");
     assert.equal(await run("cat", "/d/changed"), "then");
     await run("loadMetadata", "-R", "-F", "/");

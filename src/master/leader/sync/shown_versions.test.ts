@@ -1,12 +1,12 @@
 /** Deletes and overwrites that find a version in the store which nobody has seen. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, symlinkSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { READ } from "../../model/permissions.ts";
 import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
-import { createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { COMPLETE, createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
 
 type Master = ReturnType<typeof createMaster>;
 
@@ -78,6 +78,22 @@ for (const [name, change] of Object.entries(CHANGES)) {
     await change(master);
   });
 }
+
+test("a listing protects no file that was written after it", async () => {
+  const master = await replacedAfter((one) => list(one, "/d"));
+  const { fileSystem } = master;
+  master.world.pass(1);
+  const { id, ufsPath } = await fileSystem.createFile(root, at("/d/new"), {
+    ...CREATE_FILE,
+    isThrough: true,
+  });
+  writeFileSync(ufsPath, "ours");
+  const stored = { ...COMPLETE, ufsLengthBytes: 4 };
+  await fileSystem.completeFile({ ...root, writtenFileId: id }, at("/d/new"), stored);
+  master.put("d/new", "of others");
+  await fileSystem.remove({ ...root, syncIntervalMs: 0 }, at("/d/new"), REMOVE);
+  assert.ok(!existsSync(join(master.root, "d/new")));
+});
 
 test("the status of an empty file shows its content", async () => {
   const master = await replacedAfter(stat, "");

@@ -39,6 +39,8 @@ export class ShownVersions {
   readonly #shownMs = new BoundedMap<InodeId, number>(ENTRIES_MAX, (shownMs) => {
     this.#forgottenMs = shownMs;
   });
+  /** An earlier listing of its directory has not shown such a file. */
+  readonly #writtenMs = new BoundedMap<InodeId, number>(ENTRIES_MAX);
   readonly #unshown = new Map<InodeId, Unshown>();
   /** Directories that have got files from a listing for which nobody had asked. */
   readonly #loadedAhead = new BoundedMap<InodeId, true>(ENTRIES_MAX);
@@ -59,6 +61,10 @@ export class ShownVersions {
   noteRead({ id, parentId, name }: Inode): void {
     this.#shownMs.setNewest(id, this.#now());
     this.#unshown.get(parentId)?.fingerprints.delete(name);
+  }
+
+  noteWritten(fileId: InodeId): void {
+    if (this.#writtenMs.get(fileId) === undefined) this.#writtenMs.set(fileId, this.#now());
   }
 
   noteListed(directoryId: InodeId): void {
@@ -92,9 +98,10 @@ export class ShownVersions {
 
   #lastShownMs({ id, parentId }: Inode): number {
     const { begunMs, firstContainerId } = this.#term;
+    const listedMs = this.#shownMs.get(parentId) ?? -Infinity;
     return Math.max(
       this.#shownMs.get(id) ?? -Infinity,
-      this.#shownMs.get(parentId) ?? -Infinity,
+      listedMs >= (this.#writtenMs.get(id) ?? -Infinity) ? listedMs : -Infinity,
       this.#forgottenMs,
       containerIdOf(id) < firstContainerId ? begunMs : -Infinity,
     );

@@ -267,6 +267,8 @@ export class FileWrites {
   ): Promise<FileInfo | undefined> {
     await this.#parts.begin();
     await this.#awaitFirstAttempt(call, path, options);
+    // Before it is visible, so that every listing which shows it counts.
+    if (call.writtenFileId !== undefined) this.#parts.shown.noteWritten(call.writtenFileId);
     const published = await this.#complete(call, path, options).catch((error: unknown) => {
       throw asResendable(error, options);
     });

@@ -243,7 +243,7 @@ export class Tree {
     this.#context.cluster.store.set(path, content);
     this.names.set(path, { content, isCacheOnly: false });
     await meanwhile?.();
-    await this.#files.getStatus(path, { loadMetadata: "ALWAYS" });
+    await this.#files.getStatus(path, { loadMetadata: "ALWAYS", accessBits: 4 });
   }
 
   async read(path = this.anyName()): Promise<void> {
