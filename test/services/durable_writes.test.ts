@@ -230,6 +230,12 @@ describe("writes to a bucket", { skip: reasonNotToMount() || !canRunMinio() }, (
     test("after the loss of the worker and its cache", async () => {
       const out = await begin("lost");
       const failed = assert.rejects(finished(out));
+      // Until the worker has passed the upload's id on, only a lifecycle rule can end it.
+      const [{ Key, UploadId } = {}] = await uploadsOf("lost");
+      await mounted.cluster.until("a part is stored", async () => {
+        const { Parts = [] } = await minio.client.listParts({ Bucket, Key, UploadId });
+        return Parts.length > 0;
+      });
       await rebootWorker();
       out.end();
       await failed;

@@ -77,8 +77,9 @@ for (const [what, set] of Object.entries({
 }))
   test(`a file is evicted with its ${what} only when unchecked`, async () => {
     const master = createMaster();
-    master.put("f");
-    await master.fileSystem.getStatus(root, FILE, STATUS);
+    master.put("old");
+    master.world.pass(Date.now() - master.world.clock.wallMs()); // the store dates the file
+    await master.fileSystem.rename(root, at("/old"), FILE, { isOverwrite: false });
     await master.fileSystem.remove(root, FILE, EVICT);
     await set(master);
     await rejects(master.fileSystem.remove(root, FILE, EVICT), "FAILED_PRECONDITION", RegExp(what));

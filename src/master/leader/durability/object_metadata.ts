@@ -46,6 +46,13 @@ function hasOwnAcl(view: NamespaceView, inode: Inode): boolean {
   return inode.acl !== null && !isDeepStrictEqual(inode.acl, inherited?.extended);
 }
 
+/** A rename also records the time. That lies within the file's life, as the store's own does. */
+function hasOwnTime({ kind, createdMs, modifiedMs, extras }: Inode): boolean {
+  if (kind !== "file" || extras?.mtime === undefined) return false;
+  const timeMs = extras.mtime.seconds * 1000 + Math.floor(extras.mtime.nanoseconds / 1e6);
+  return timeMs < createdMs || timeMs > modifiedMs;
+}
+
 /** The metadata without which an inode would be unusable or unprotected; null for none. */
 function atStake(view: NamespaceView, inode: Inode): string | null {
   if (locksOf(view.rows, nodeIdOf(inode)).length > 0) return "locks";
@@ -53,7 +60,7 @@ function atStake(view: NamespaceView, inode: Inode): string | null {
   if (Object.keys(inode.xattr).some((name) => !name.startsWith(OWN_PREFIX)))
     return "extended attributes";
   if (hasOwnAcl(view, inode)) return "ACL";
-  if (inode.extras?.mtime !== undefined && inode.kind === "file") return "modification time";
+  if (hasOwnTime(inode)) return "modification time";
   if (inode.kind === "directory")
     return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
   // The store has a link that is kept in `rockpool.link` as text.
