@@ -72,7 +72,10 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       // Master 3 stays down at first.
       await Promise.all([1, 2].map((number) => cluster.startProcess("master", number)));
       await Promise.all([1, 2].map((number) => cluster.startProcess("worker", number)));
-      files = await FileSystem.connect({ masters: cluster.masters });
+      files = await FileSystem.connect({
+        masters: cluster.masters,
+        defaults: { syncIntervalMs: -1 },
+      });
     });
     after(async () => {
       await files?.close();
