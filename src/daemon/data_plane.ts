@@ -33,7 +33,7 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   const { configuration, telemetry, scriptFolder, fatal } = context;
   const log = telemetry.listen<PlaneEvent>("data", {
     checksumMismatch: "warn",
-    nodeFallback: "warn",
+    nodeFallback: "info",
     noNativeCalls: "info",
     fewerDataThreads: "warn",
   });

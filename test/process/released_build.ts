@@ -3,7 +3,7 @@
  * @module
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, readFileSync, realpathSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { cachedFolder } from "../tool_cache.ts";
 
@@ -29,11 +29,8 @@ export function buildRelease(release: string): string {
   const folder = cachedFolder(`releases/${release}`, (partial) => {
     const sources = execFileSync("git", ["archive", release], { maxBuffer: 1024 ** 3 });
     execFileSync("tar", ["x", "-C", partial], { input: sources });
-    // A copy, since the cache outlives this clone.
-    cpSync(realpathSync("node_modules"), resolve(partial, "node_modules"), {
-      recursive: true,
-      verbatimSymlinks: true,
-    });
+    const install = ["ci", "--include=dev", "--ignore-scripts", "--loglevel=error"];
+    execFileSync("npm", install, { cwd: partial, stdio: "inherit" });
     execFileSync(process.execPath, ["build.mjs"], { cwd: partial, stdio: "inherit" });
   });
   return resolve(folder, "dist/cli.cjs");
