@@ -160,6 +160,8 @@ export type UfsRemoval = UfsChange &
   DeleteCondition & {
     /** Whether such a version is also deleted while others hold it open. Default: false. */
     readonly takesOpen?: boolean;
+    /** Whether a path that leads through a symbolic link is refused. Default: false. */
+    readonly refusesLinks?: boolean;
   };
 
 /**

@@ -435,7 +435,7 @@ describe("the S3 API", () => {
       const put = () => client.send(new PutObjectCommand({ Bucket, Key, Body: "new" }));
       const remove = () => client.send(new DeleteObjectCommand({ Bucket, Key }));
       for (const change of [put, remove])
-        assert.equal(await outcomeOf(afterRead(change)), "OperationAborted");
+        assert.equal(await outcomeOf(afterRead(change)), "PreconditionFailed");
     });
 
     test("stays when the object is copied onto itself to change its metadata", async () => {

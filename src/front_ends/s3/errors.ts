@@ -156,7 +156,8 @@ function fromFileSystem(error: RockpoolError): S3Error {
     new S3Error(code, message, {}, error);
   if (isQuotaExceeded(error)) return told("QuotaExceeded");
   if (error.reason === "ARCHIVED") return told("InvalidObjectState", null);
-  if (error.reason === "UNSHOWN_VERSION") return told("OperationAborted");
+  // Some clients repeat a request after 409 by themselves.
+  if (error.reason === "UNSHOWN_VERSION") return told("PreconditionFailed");
   switch (error.status) {
     case "NOT_FOUND":
       return told("NoSuchKey", null);

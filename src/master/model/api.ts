@@ -338,6 +338,8 @@ export type ListOptions = {
   readonly loadMetadata: LoadMetadata;
   /** Whether a listing in one stream ends with an error when it has left something out. */
   readonly isStrict?: boolean;
+  /** False for a listing that only loads, and whose entries no user gets. */
+  readonly isShown?: boolean;
 };
 
 /** Where a page of a listing starts. */

@@ -80,8 +80,7 @@ export class DirectoryLeases {
       return child === null ? [] : { inode: child, path: childOf(path, entry.name) };
     });
     const shown = withinBlockLimit(current);
-    // The holder reads these files without telling the leader.
-    if (options.purpose !== "ahead") this.#parts.shown.noteListed(inode.id);
+    if (options.purpose !== "ahead") this.#parts.shown.noteLeased(inode.id);
     const children = leasedChildren(this.#parts, call, shown);
     const grants = sign === null ? undefined : grantsOf(children, sign);
     const recalledMax = Math.floor(inode.childCount / PAGE_CHILDREN) * CALLS_PER_PAGE;
@@ -109,7 +108,9 @@ export class DirectoryLeases {
     await this.#parts.begin();
     await this.#loadFromWindow(call, path, true);
     const found = this.#listable(call, path);
-    if (found !== null) this.#parts.shown.noteListed(found.inode.id);
+    if (found === null) return;
+    this.#parts.shown.noteLeased(found.inode.id);
+    this.#parts.shown.noteListedToEnd(found.inode.id);
   }
 
   async #loadFromWindow(call: Call, path: Path, isReached: boolean) {

@@ -169,7 +169,7 @@ export class NamespaceReader {
   async *listStatus(
     call: Call,
     path: Path,
-    { isRecursive, loadMetadata, isStrict = false }: ListOptions,
+    { isRecursive, loadMetadata, isStrict = false, isShown = true }: ListOptions,
   ): AsyncGenerator<readonly FileInfo[]> {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file") {
@@ -185,11 +185,14 @@ export class NamespaceReader {
     const refusals = new ListingRefusals(this.#parts.state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
-    const parts = { ...listing, prepare: prepareOrNote, reload: evictions.reload, onRemoved };
+    const { shown } = this.#parts;
+    const onLeft = (id: InodeId) => void (isShown && shown.noteListedToEnd(id));
+    const { reload } = evictions;
+    const parts = { ...listing, prepare: prepareOrNote, reload, onRemoved, onLeft };
     const gaps = new ListingGaps(this.#parts.state.view);
     try {
       for await (const batch of walkTree(gaps.watch(parts), frames, options)) {
-        this.#noteListed(batch);
+        if (isShown) shown.noteListed(batch);
         yield this.#places.addTo(await this.#infosOf(call, batch));
       }
     } finally {
@@ -200,14 +203,6 @@ export class NamespaceReader {
     if (incomplete === null) return;
     if (isStrict) throw incomplete;
     this.#logGaps(call, incomplete);
-  }
-
-  #noteListed(entries: readonly Listed[]): void {
-    let lastId: InodeId | null = null;
-    for (const { inode } of entries) {
-      if (inode.parentId !== lastId) this.#parts.shown.noteListed(inode.parentId);
-      lastId = inode.parentId;
-    }
   }
 
   #logGaps({ principal: { user } }: Call, { message }: RockpoolError): void {
@@ -379,7 +374,8 @@ export class NamespaceReader {
     }
     const incomplete = gaps.errorOf(path);
     if (incomplete !== null) this.#logGaps(call, incomplete);
-    this.#noteListed(found);
+    this.#parts.shown.noteListed(found.slice(0, batchSize));
+    if (found.length <= batchSize && prefix === "") this.#parts.shown.noteListedToEnd(inode.id);
     const now = this.#parts.state.view.inode(inode.id);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
     return {

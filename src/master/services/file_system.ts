@@ -167,6 +167,7 @@ function listOptions(options: ListStatusPOptions | undefined): ListOptions {
     options?.loadMetadataOnly === true && options.commonOptions?.syncIntervalMs === 0;
   return {
     isRecursive: options?.recursive ?? false,
+    ...(options?.loadMetadataOnly === true && { isShown: false }),
     ...(options?.isStrict === true && { isStrict: true }),
     loadMetadata: isForced ? "always" : loadMetadataFromWire(options?.loadMetadataType),
   };

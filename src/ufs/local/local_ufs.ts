@@ -558,12 +558,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   async remove(
     path: string,
     isRecursive: boolean,
-    { confirm, ...condition }: UfsRemoval = {},
+    { confirm, refusesLinks, ...condition }: UfsRemoval = {},
   ): Promise<boolean> {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
-      await requireNoLinkAbove(this.#root, clean);
+      if (refusesLinks === true) await requireNoLinkAbove(this.#root, clean);
       try {
         const stats = await lstat(clean);
         if (stats.isFile() && !(await meetsCondition(clean, stats, condition)))

@@ -313,7 +313,12 @@ export class LoadJobs {
 
   #list({ user, groups, isSuperuser, path }: LoadJob) {
     const call: Call = { principal: { user, groups, isSuperuser }, operationId: null };
-    const options = { isRecursive: true, loadMetadata: "once", isStrict: true } as const;
+    const options = {
+      isRecursive: true,
+      loadMetadata: "once",
+      isStrict: true,
+      isShown: false,
+    } as const;
     return this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted
   }
 

@@ -33,7 +33,12 @@ export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void
     const file = () => inodeAt(view, action.ufsPath);
     const takesOpen = attempt.isByUser === true && file()?.isInUfs === true;
     const condition = { versions: action.versions, unmodifiedSinceMs: untilMsOf?.(file()) };
-    await store.remove(path, false, { ...changeOf(attempt), ...condition, takesOpen });
+    await store.remove(path, false, {
+      ...changeOf(attempt),
+      ...condition,
+      takesOpen,
+      refusesLinks: true,
+    });
   } else if (action.kind === "removeKnown") {
     const known = knownIn(view, action.directoryId, { isExact: true, untilMsOf });
     const left = await store.removeKnown(path, { ...known, confirm });
@@ -41,7 +46,7 @@ export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void
   } else if (action.isRecursive) {
     const newer = attempt.mayBeDone ? await findNewer(attempt, path) : null;
     if (newer !== null) throw othersStay(newer);
-    await store.remove(path, true, { confirm, ...NO_FILE });
+    await store.remove(path, true, { confirm, ...NO_FILE, refusesLinks: true });
   } else if (isTemporary(path)) await store.remove(path, false, { confirm });
   else await deleteEmpty(attempt, path);
 }
@@ -57,7 +62,7 @@ async function expiryLimits({ store, view, isExpiry, skewMs }: Attempt, { ufsPat
 async function deleteEmpty(attempt: Attempt, path: string): Promise<void> {
   const { store, confirm } = attempt;
   try {
-    await store.remove(path, false, { ...changeOf(attempt), ...NO_FILE });
+    await store.remove(path, false, { ...changeOf(attempt), ...NO_FILE, refusesLinks: true });
   } catch (error) {
     if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
     if ((await store.status(path))?.isDirectory !== true) throw error;

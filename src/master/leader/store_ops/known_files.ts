@@ -11,8 +11,8 @@ import type { NamespaceView } from "../../model/inode_tree.ts";
 type KnownOptions = {
   /** Directories that are mount points of other stores. */
   readonly mounted?: ReadonlySet<InodeId>;
-  /** Whether the loaded files of a directory count as unknown. */
-  readonly isUnlisted?: (directoryId: InodeId) => boolean;
+  /** Whether a loaded file counts as unknown. */
+  readonly isUnlisted?: (file: FileInode) => boolean;
   /** Others may have new files of the known names: only the known versions count. */
   readonly isExact?: boolean;
   /** With `isExact`: see `DeleteCondition.unmodifiedSinceMs`. */
@@ -42,7 +42,7 @@ export function knownIn(
       const inode = view.child(directoryId, name);
       if (inode === null || options.mounted?.has(inode.id)) return null;
       if (inode.kind === "directory") return knownIn(view, inode.id, options);
-      if (options.isUnlisted?.(directoryId) === true) return null;
+      if (options.isUnlisted?.(inode) === true) return null;
       const isUnsure = inode.replaces.length > 0;
       if (isUnsure) options.onUnsure?.(inode);
       return isUnsure || inode.isInUfs ? "file" : null;

@@ -80,7 +80,7 @@ export class UnseenFiles {
       const { ufsPath, within } = this.#placeOf(path);
       const unsure: FileInode[] = [];
       const onUnsure = (file: FileInode) => void unsure.push(file);
-      const isUnlisted = (id: InodeId) => this.#parts.shown.isLoadedAhead(id);
+      const isUnlisted = (file: FileInode) => this.#parts.shown.isLoadedAhead(file);
       const known = knownIn(view, directory.id, { mounted, onUnsure, isUnlisted });
       const found = await this.#ask(path, (store) => store.findUnknown(within, known));
       if (found === null) return this.#checkOwn(path, unsure);

@@ -1,11 +1,11 @@
 /** Deletes and overwrites that find a version in the store which nobody has seen. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { READ } from "../../model/permissions.ts";
-import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
+import { at, CREATE_FILE, LIST, STATUS } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
 
 type Master = ReturnType<typeof createMaster>;
@@ -93,6 +93,36 @@ test("a listing protects no file that was written after it", async () => {
   master.put("d/new", "of others");
   await fileSystem.remove({ ...root, syncIntervalMs: 0 }, at("/d/new"), REMOVE);
   assert.ok(!existsSync(join(master.root, "d/new")));
+});
+
+test("only a listing that returns the new version shows it", async () => {
+  const master = await replacedAfter(read);
+  master.put("d/a");
+  await list(master, "/d", { loadMetadata: "always", isShown: false });
+  const page = { ...LIST, offset: { kind: "start" }, batchSize: 1, prefix: "" } as const;
+  await master.fileSystem.listStatusPartial(root, at("/d"), page);
+  await rejects(CHANGES.delete(master), "FAILED_PRECONDITION", UNSHOWN);
+  master.put("d/f", "a third version");
+  await list(master, "/d", { loadMetadata: "always" });
+  await CHANGES.delete(master);
+});
+
+test("a retry of the refused call is refused, too", async () => {
+  const { fileSystem } = await replacedAfter(read);
+  const remove = (low: bigint) =>
+    fileSystem.remove({ ...root, operationId: { high: 1n, low } }, at("/d/f"), REMOVE);
+  await rejects(remove(1n), "FAILED_PRECONDITION", UNSHOWN);
+  await rejects(remove(1n), "FAILED_PRECONDITION", UNSHOWN);
+  await remove(2n);
+});
+
+test("a sync between an external delete and create ends no protection", async () => {
+  const master = await replacedAfter(read);
+  rmSync(join(master.root, "d/f"));
+  await rejects(sync(master), "NOT_FOUND");
+  master.put("d/f", "made again");
+  await sync(master);
+  await rejects(CHANGES.overwrite(master), "FAILED_PRECONDITION", UNSHOWN);
 });
 
 test("the status of an empty file shows its content", async () => {

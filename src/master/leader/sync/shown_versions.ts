@@ -8,6 +8,7 @@
  * Nothing here is replicated. A new leader takes the files of earlier ones as just shown.
  * @module
  */
+
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { containerIdOf, type InodeId } from "../../../base/common/ids.ts";
@@ -15,16 +16,20 @@ import { mark } from "../../../base/common/marks.ts";
 import { childOf, isWithin, type Path } from "../../../base/common/path.ts";
 import { destroyedBy } from "../../commands/store_ops/destroyed.ts";
 import type { Call } from "../../model/api.ts";
-import type { Command } from "../../model/command.ts";
+import type { Command, UfsFact } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import type { LeaderParts } from "../leader_parts.ts";
+import { operationText } from "../writes/path_only.ts";
 import type { Difference } from "./difference.ts";
 import type { PathSettings } from "./path_settings.ts";
 
 const ENTRIES_MAX = 100_000;
+const REFUSALS_MAX = 10_000;
 /** Also with a shorter interval, a program takes time between its read and its write. */
 const WINDOW_MIN_MS = 60_000;
+/** In place of a fingerprint, for a name that the store has lost. */
+const REMOVED = "\0";
 
 type Parts = Pick<LeaderParts, "state" | "journal" | "world" | "proposer"> & {
   readonly settings: PathSettings;
@@ -44,6 +49,8 @@ export class ShownVersions {
   readonly #unshown = new Map<InodeId, Unshown>();
   /** Directories that have got files from a listing for which nobody had asked. */
   readonly #loadedAhead = new BoundedMap<InodeId, true>(ENTRIES_MAX);
+  /** By operation id, since the retry of a call whose answer was lost is no new decision. */
+  readonly #refusals = new BoundedMap<string, RockpoolError>(REFUSALS_MAX);
   /** Until then, any file may have been shown. */
   #forgottenMs = -Infinity;
   #term = { begunMs: -Infinity, firstContainerId: 0 };
@@ -58,28 +65,52 @@ export class ShownVersions {
     if (parts.journal.isServing()) begin();
   }
 
-  noteRead({ id, parentId, name }: Inode): void {
-    this.#shownMs.setNewest(id, this.#now());
-    this.#unshown.get(parentId)?.fingerprints.delete(name);
+  noteRead(file: Inode): void {
+    this.#shownMs.setNewest(file.id, this.#now());
+    this.#noteShown(file);
+  }
+
+  #noteShown({ parentId, name, ufsFingerprint }: Inode): void {
+    const fingerprints = this.#unshown.get(parentId)?.fingerprints;
+    if (fingerprints?.get(name) === ufsFingerprint) fingerprints.delete(name);
   }
 
   noteWritten(fileId: InodeId): void {
     if (this.#writtenMs.get(fileId) === undefined) this.#writtenMs.set(fileId, this.#now());
   }
 
-  noteListed(directoryId: InodeId): void {
+  noteListed(entries: readonly { readonly inode: Inode }[]): void {
+    let lastId: InodeId | null = null;
+    for (const { inode } of entries) {
+      if (inode.parentId !== lastId) this.noteLeased(inode.parentId);
+      lastId = inode.parentId;
+      this.#noteShown(inode);
+    }
+  }
+
+  /** The holder of a lease may read any child without telling the leader. */
+  noteLeased(directoryId: InodeId): void {
     this.#shownMs.setNewest(directoryId, this.#now());
-    this.#unshown.delete(directoryId);
+  }
+
+  noteListedToEnd(directoryId: InodeId): void {
     this.#loadedAhead.delete(directoryId);
   }
 
   /** Called before a sync journals what it has found in a directory. */
   noteFound(id: InodeId, path: Path, differences: readonly Difference[], isAhead: boolean): void {
     for (const { remove, add } of differences) {
-      if (add === undefined || add.isDirectory) continue;
-      if (remove?.kind === "file") this.#noteReplaced(remove, path, add.fingerprint);
-      else if (isAhead) this.#loadedAhead.setNewest(id, true);
+      const found = add?.isDirectory === false ? add : null;
+      if (remove?.kind === "file") this.#noteReplaced(remove, path, found?.fingerprint ?? REMOVED);
+      else if (found !== null) this.#noteAdded(id, found, isAhead);
     }
+  }
+
+  /** Some programs replace a file by a delete and a create. */
+  #noteAdded(directoryId: InodeId, { name, fingerprint }: UfsFact, isAhead: boolean): void {
+    const fingerprints = this.#unshown.get(directoryId)?.fingerprints;
+    if (fingerprints?.get(name) === REMOVED) fingerprints.set(name, fingerprint);
+    if (isAhead) this.#loadedAhead.setNewest(directoryId, true);
   }
 
   #noteReplaced(old: Inode, directory: Path, fingerprint: string): void {
@@ -115,17 +146,20 @@ export class ShownVersions {
     }
   }
 
-  /** Whether a directory has files that only a listing ahead of its readers has loaded. */
-  isLoadedAhead(directoryId: InodeId): boolean {
-    return this.#loadedAhead.get(directoryId) === true;
+  /** Whether a file may be known only from a listing ahead of its readers. */
+  isLoadedAhead({ id, parentId }: Inode): boolean {
+    if (this.#loadedAhead.get(parentId) !== true) return false;
+    return this.#shownMs.get(id) === undefined && this.#writtenMs.get(id) === undefined;
   }
 
   /**
    * Fails a change once if it would destroy unshown versions. An invalid one gets its own error.
    * @throws RockpoolError FAILED_PRECONDITION with the reason UNSHOWN_VERSION
    */
-  require({ principal, isPipelined }: Call, command: Command): void {
+  require({ principal, operationId, isPipelined }: Call, command: Command): void {
     if (this.#unshown.size === 0) return;
+    const earlier = this.#refusals.get(operationText(operationId));
+    if (earlier !== undefined) throw earlier;
     const { state, proposer } = this.#parts;
     const destroyed = destroyedBy(state.view, command);
     const found = destroyed === null ? [] : [...this.#unshownWithin(destroyed)];
@@ -135,12 +169,14 @@ export class ShownVersions {
     for (const { file } of found) this.noteRead(file);
     mark("change.refusedAsUnshown");
     const others = found.length > 1 ? ` (and ${found.length - 1} more files)` : "";
-    throw new RockpoolError(
+    const refusal = new RockpoolError(
       "FAILED_PRECONDITION",
       `${first.path}${others} was changed in the under store after it was read or listed here, and stays. Look at the new version, and repeat the change if it is still wanted`,
       "",
       { reason: "UNSHOWN_VERSION" },
     );
+    if (operationId !== null) this.#refusals.set(operationText(operationId), refusal);
+    throw refusal;
   }
 
   *#unshownWithin(top: Path): Iterable<{ file: Inode; path: Path }> {

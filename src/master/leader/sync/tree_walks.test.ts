@@ -235,9 +235,12 @@ for (const [kind, lengthBytes, lookupCount] of [
     assert.equal(s3.asked.filter((one) => one.startsWith("HEAD t/f")).length, lookupCount);
     assert.equal(directory().isListed, kind === "large");
     // Nobody has been shown the listing that saved the lookups.
-    if (kind === "large")
-      await assert.rejects(
-        ended(master.world, master.fileSystem.remove(root, at("/t"), REMOVE)),
-        /not in sync/,
-      );
+    if (kind === "small") return;
+    await assert.rejects(
+      ended(master.world, master.fileSystem.remove(root, at("/t"), REMOVE)),
+      /not in sync/,
+    );
+    for (const file of range(20))
+      await master.fileSystem.getStatus(call, at(`/t/f${file}`), { ...STATUS, accessBits: 4 });
+    await master.fileSystem.remove(root, at("/t"), REMOVE);
   });

@@ -44,6 +44,8 @@ export type Freshness = {
   readonly listsCurrent?: boolean | undefined;
   readonly client?: Call["client"];
   readonly times?: Call["times"];
+  /** No caller is going to be shown the listing. */
+  readonly isUnasked?: boolean;
   /** Set by a recursive call. */
   readonly walk?: TreeWalk | undefined;
 };
@@ -185,7 +187,8 @@ export class UfsLoader {
   listAhead({ inode, path }: Listed, freshness: Freshness, aheadMs: number): Work {
     const intervalMs = this.#intervalAt(path, freshness);
     const syncIntervalMs = Math.max(intervalMs / 2, intervalMs - aheadMs);
-    if (intervalMs > 0) return this.ensureListed(inode.id, freshnessFor({ syncIntervalMs }));
+    const ahead = { ...freshnessFor({ syncIntervalMs }), isUnasked: true };
+    if (intervalMs > 0) return this.ensureListed(inode.id, ahead);
   }
 
   /**
@@ -441,11 +444,12 @@ export class UfsLoader {
     if (directory.isListed && sinceMs === CACHED) return;
     if (this.#known.isOwn(directory, sinceMs) && this.#settings.cachesAbsence(path)) return;
     const walk = this.#walkAt(path, freshness);
-    if (isUnknown(directory)) return this.#queries.list(id, { sinceMs, walk, streams });
+    const query = { sinceMs, walk, isUnasked: freshness.isUnasked === true };
+    if (isUnknown(directory)) return this.#queries.list(id, { ...query, streams });
     const list = async () => {
       const top = directory.isInUfs ? null : unpersistedOn(view.walk(path));
       if (top !== null && this.#isRestored(top)) await this.#mergeAll(path, EVER);
-      await this.#queries.list(id, { sinceMs, walk, streams: false });
+      await this.#queries.list(id, { ...query, streams: false });
     };
     const isCached = directory.isListed || freshness.load === "always";
     return isCached ? this.#orCached(path, freshness, list) : this.#orRestored(path, list);
