@@ -406,7 +406,7 @@ describe("the S3 API", () => {
       );
       assert.equal(readFileSync(local, "utf8"), "theirs");
       await files.getStatus(`/${CopySource}`, { syncIntervalMs: 0 });
-      assert.equal(String(await files.readFile(`/${CopySource}`)), "theirs");
+      assert.equal(Buffer.from(await files.readFile(`/${CopySource}`)).toString(), "theirs");
       return outcome;
     };
     after(() => client.send(new DeleteObjectCommand({ Bucket, Key })));

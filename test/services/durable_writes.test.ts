@@ -135,8 +135,6 @@ describe("writes to a bucket", { skip: reasonNotToMount() || !canRunMinio() }, (
           const failure = await run("bash", words).then(() => "", String);
           assert.notDeepEqual(proxy.refused, []);
           proxy.refusal = null;
-          // Only a stream to the store can meet the refusal before the close.
-          if (type === "THROUGH" && kind === "long" && /write error/.test(failure)) return;
           assert.equal(failure, "");
           await mounted.cluster.until("it is stored", () => has(key, bytes));
           assert.ok(bytes.equals(await mounted.files.readFile(`/b/${key}`)));

@@ -134,6 +134,8 @@ describe("a folder of HDFS that is away", {
         `alluxio.master.mount.table.root.ufs=${hdfs.uri}/root`,
         `alluxio.underfs.hdfs.configuration=${hdfs.siteFile}`,
         "rockpool.underfs.hdfs.user=root",
+        // Otherwise write-back, too, waits for a store whose directory was never listed.
+        "alluxio.user.file.metadata.sync.interval=-1",
       ],
     });
     context.after(() => cluster.stop());

@@ -76,6 +76,10 @@ export class FileWriter {
   readonly #cancelled = new AbortController();
   /** The stream for the under store. */
   #ufs: PlacedWrite | null;
+  /** Whether the blocks must outlast that stream, so that a refused file can be kept. */
+  #isRetaining = false;
+  /** The failure of that stream, which the seal reports. */
+  #streamError: RockpoolError | null = null;
   /** Whether the leader can store the file from its blocks before it publishes it. */
   readonly #storesBlocks: boolean;
   /** All bytes of a small file of that kind, in case its worker is lost. */
@@ -202,6 +206,7 @@ export class FileWriter {
     const freeBytes = Math.max(0, (worker?.capacityBytes ?? 0) - (worker?.usedBytes ?? 0));
     this.#cachedBytesMax = freeBytes - (freeBytes % blockSizeBytes);
     this.retainBlocks(true);
+    this.#isRetaining = true;
     return this.#cachedBytesMax;
   }
 
@@ -246,11 +251,20 @@ export class FileWriter {
     if (this.#sentBytes % this.#file.blockSizeBytes === 0) await this.#joinBlock();
     const chunk = new Chunk(payload.slice());
     this.#sentBytes += chunk.lengthBytes;
-    const writes = [this.#ufs?.write(chunk), this.#cache(() => this.#writeToBlock(chunk))];
+    const writes = [this.#writeToStream(chunk), this.#cache(() => this.#writeToBlock(chunk))];
     // A failure is reported at once, while the other write may still borrow the bytes.
     void Promise.allSettled(writes).then(() => chunk.payload.release());
     await Promise.all(writes);
     if (!this.#isCaching) await this.#numberBlocks();
+  }
+
+  async #writeToStream(chunk: Chunk): Promise<void> {
+    try {
+      if (this.#streamError === null) await this.#ufs?.write(chunk);
+    } catch (error) {
+      if (!this.#isRetaining || !isRockpoolError(error) || !this.#goesOnAfter(error)) throw error;
+      this.#streamError = error;
+    }
   }
 
   /**
@@ -316,6 +330,8 @@ export class FileWriter {
    * @param isAlong the completion will tell the masters of the block that the store's worker has
    */
   async #seal(isAlong = this.#isAlong): Promise<void> {
+    if (this.#isRetaining) await this.#cache(() => this.#finishBlocks(false));
+    if (this.#streamError !== null) notUploaded(this.#streamError);
     await Promise.all([
       this.#ufs?.close(isAlong).catch(notUploaded),
       this.#cache(() => this.#finishBlocks()),
@@ -469,7 +485,7 @@ export class FileWriter {
   /** Has the next block cached from the bytes for the under store, if it belongs to that worker. */
   async #joinBlock(): Promise<void> {
     const ufs = this.#ufs;
-    if (ufs === null || !this.#finishesAtOnce) return;
+    if (ufs === null || !this.#finishesAtOnce || this.#isRetaining) return;
     const { blockSizeBytes } = this.#file;
     const wasAlong = this.#isAlong;
     let command = null as WriteRequestCommandInit | null;
@@ -545,11 +561,11 @@ export class FileWriter {
   }
 
   /** The masters get the length of the last block with the completion, which saves a commit. */
-  async #finishBlocks(): Promise<void> {
+  async #finishBlocks(isWithFile = this.#finishesAtOnce): Promise<void> {
     const block = this.#block;
-    await this.#commitBlock(this.#finishesAtOnce);
+    await this.#commitBlock(isWithFile);
     await this.#commit?.done;
-    if (block === null || !this.#finishesAtOnce) return;
+    if (block === null || !isWithFile) return;
     this.#lastBlock = { id: this.#blockId, lengthBytes: block.lengthBytes };
     this.#lastBlockWorkerId = block.lastBlockWorkerId;
   }

@@ -15,8 +15,6 @@ export type HdfsPage = {
 /** The default of `dfs.ls.limit`. */
 const PAGE_ENTRIES = 1000;
 const NO_PAGES = /UnsupportedOperationException: op=LISTSTATUS_BATCH/;
-/** A name that no decoding changes. */
-const PLAIN_NAME = /^[\w.=-]+$/;
 
 /** The order of HDFS: by signed bytes. */
 export function compareNames(left: string, right: string): number {
@@ -67,13 +65,11 @@ export async function pageAfter(
     return pageOf(client, path, partialListing, Number(remainingEntries ?? 0));
   };
   if (startAfter === "") return ask({});
-  if (!PLAIN_NAME.test(startAfter)) {
-    // Name nodes decode a query twice if a parameter has a capital letter: `%3A` becomes a colon.
-    const page = await ask({ startafter: startAfter });
-    const [first] = page.statuses.keys();
-    // A gateway that knows only the other spelling has begun anew.
-    if (first === undefined || compareNames(first, startAfter) > 0) return page;
-  }
+  // With a capital letter in its name, name nodes decode it twice, and Hadoop 3.5 ignores it.
+  const next = await ask({ startafter: startAfter });
+  const [first] = next.statuses.keys();
+  // A gateway that knows only the other spelling has begun anew.
+  if (first === undefined || compareNames(first, startAfter) > 0) return next;
   const page = await ask({ startAfter });
   const last = [...page.statuses.keys()].at(-1) ?? "";
   if (page.isLast || compareNames(last, startAfter) > 0) return page;
