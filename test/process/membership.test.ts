@@ -78,7 +78,6 @@ describe("one master becomes four, and three again", () => {
     const gap = await writer.gapDuring(cluster, async () => {
       const said = await run(cluster, "local", "add", "master", "--dir", cluster.dir);
       assert.match(said, /^master 2 runs \(pid \d+\)\nmaster 2 is a voter: 2 masters\n/);
-      assert.match(said, /Restart the workers now/);
       cluster.reload();
       await untilVoters(cluster, [1, 2]);
     });

@@ -172,8 +172,10 @@ describe("writes to a bucket", { skip: reasonNotToMount() || !canRunMinio() }, (
         const closes = [];
         for (const log of logs) {
           closes.push(log.close().then(() => isSilent));
-          // A close that did not wait would end during this round trip of a new process.
-          await mounted.cluster.cliProcess("fs", "ls", `/b/${key}`);
+          // A close that did not wait would end during these calls. A child process would inherit
+          // the descriptor, and so wait, too.
+          for (let count = 0; count < 10; count++)
+            await mounted.cluster.cli("fs", "ls", `/b/${key}`);
         }
         isSilent = false;
         resume();
