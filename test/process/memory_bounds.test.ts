@@ -95,7 +95,7 @@ describe("memory", { skip: reasonNotToMount() }, () => {
     assert.equal(stdout, readFileSync("package.json", "utf8"));
   });
 
-  for (const limit of ["-v 14000000", "-n 256"])
+  for (const limit of ["-v 6000000", "-n 256"])
     test(`a mount under ulimit ${limit} starts with fewer threads, and says so`, async () => {
       const logs = `-Dalluxio.logs.dir=${join(mounted.cluster.dir, "mount-logs")}`;
       await mounted.unmount(0);

@@ -121,6 +121,7 @@ describe("event notifications", { skip: !isReady }, () => {
     const definitions = [
       `rockpool.master.store.events.token.path=${folder}/token`,
       `rockpool.master.store.events.sqs.urls=${QueueUrl}`,
+      "alluxio.user.file.metadata.sync.interval=-1", // so that only events show changes
       "alluxio.underfs.s3.region=us-east-1",
       `s3a.accessKeyId=${ACCESS_KEY}`,
       `s3a.secretKey=${SECRET_KEY}`,

@@ -41,8 +41,7 @@ export type ServedStore = {
   /** The store's options among the `-D` of this start. The mount keeps them for later starts. */
   readonly defined?: ReadonlyMap<string, string>;
   readonly isReadOnly: boolean;
-  /** The sync interval, as the value of a property. */
-  /** Left out: the cluster's sync interval. */
+  /** The sync interval, as the value of a property. Left out: the cluster's. */
   readonly refresh?: string;
   /** Whether new files of others, too, show only after that interval. Default: false. */
   readonly cachesAbsence?: boolean;

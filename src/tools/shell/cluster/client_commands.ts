@@ -176,10 +176,6 @@ export const setupCommand = (project: string): Command => ({
       console.err(
         `Every host of the engine needs ca.pem in ${login}. With a login for jobs: rockpool login USER --export ${login}\n`,
       );
-    if (engine !== "java" && mounts.some(({ ufsUri }) => ufsUri.includes("://")))
-      console.err(
-        "Jobs see what others write to a mounted store only if it has a sync interval or event notifications: see docs/guide/under_stores.md\n",
-      );
     const lines = render({
       jar: given.value("jar") ?? (await provideJar(project, folder, console)),
       jvm: [...(await mastersOf(session, given)), ...jvmSettings(configuration, login)],
