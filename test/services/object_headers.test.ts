@@ -180,7 +180,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
           outcome(send(s3, { Bucket, Key }, one, Body, `${Bucket}/${encodeURIComponent(source)}`));
         const answer = await sendTo(kind === "external" ? minio.client : through, Bucket);
         if (kind === "external")
-          await files.getStatus(`/cached/${Key}`, { loadMetadata: "ALWAYS" });
+          await files.getStatus(`/cached/${Key}`, { loadMetadata: "ALWAYS", accessBits: 4 });
         await stored(Key);
         const wanted = await sendTo(minio.client, "direct");
         const state = await stateOf(minio.client, { Bucket: "direct", Key });
