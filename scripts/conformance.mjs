@@ -13,9 +13,9 @@ import { plant } from "./plant.mjs";
 import { root } from "./prepare.mjs";
 import "./help.mjs";
 
-const MODULE = "go.etcd.io/raft/v3@v3.6.0";
+const MODULE = "go.etcd.io/raft/v3@v3.7.0";
 /** Go's hash of the whole module, so that the scripts never change unnoticed. */
-const SUM = "h1:5NtvbDVYpnfZWcIHgGRk9DyzkBIXOi8j+DDp1IcnUWQ=";
+const SUM = "h1:BGzlwx07bLv8PW6OU5HObuz1y4hlPZUXA07pM1mPUh4=";
 const DOWNLOAD_TIMEOUT_MS = 120_000;
 
 const core = "src/consensus/raft/core.ts";

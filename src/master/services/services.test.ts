@@ -404,10 +404,11 @@ test("ListStatus cuts batches to the limit and keeps their order", async () => {
   const loadOnly = { path: "/", options: { loadMetadataOnly: true } };
   for await (const _ of fake.channel.serverStream(fs.ListStatus, loadOnly)) messages++;
   assert.equal(messages, 0);
-  assert.deepEqual(fake.calls.at(-1)?.[3], { isRecursive: false, loadMetadata: "once" });
+  const unshown = { isRecursive: false, isShown: false };
+  assert.deepEqual(fake.calls.at(-1)?.[3], { ...unshown, loadMetadata: "once" });
   const forced = { ...loadOnly.options, commonOptions: { syncIntervalMs: 0 } };
   for await (const _ of fake.channel.serverStream(fs.ListStatus, { path: "/", options: forced }));
-  assert.deepEqual(fake.calls.at(-1)?.[3], { isRecursive: false, loadMetadata: "always" });
+  assert.deepEqual(fake.calls.at(-1)?.[3], { ...unshown, loadMetadata: "always" });
 });
 
 test("a cancelled listing ends the master's iteration", async () => {
