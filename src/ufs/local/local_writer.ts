@@ -86,7 +86,7 @@ export class LocalWriter implements UfsWriter {
       this.#file.folder.close();
       return status;
     } catch (error) {
-      await this.#discard();
+      await this.#discard().catch(() => {}); // the first error is the one to report
       throw error;
     }
   }

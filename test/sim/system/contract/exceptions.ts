@@ -190,13 +190,13 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
     },
   },
 
-  /** An edit or a link is visible first, and stays queued if its upload fails. */
+  /** An edit, a link or a mount's file stays queued if the store refuses it. */
   failedUpload: {
     effects: (history) =>
       refusedByStore(history)
         .filter(
           (call) =>
-            /append|patch|link/.test(call.kind) &&
+            (/append|patch|link/.test(call.kind) || isOnMount(call)) &&
             "writeType" in call &&
             awaitsStore(call.writeType),
         )

@@ -230,7 +230,7 @@ export class Tree {
   /** Separates the name from the file's others. */
   async evict(path: string): Promise<void> {
     await this.persist(path);
-    await this.#files.delete(path, { isAlluxioOnly: true });
+    await this.#files.delete(path, { isAlluxioOnly: true, isUnchecked: !!this.fileAt(path).label });
     this.names.set(path, { content: this.fileAt(path).content, isCacheOnly: false });
     await this.#files.getStatus(path);
   }
