@@ -57,7 +57,11 @@ test("two clusters with one under store persist files at the same time without m
   for (const { name, text } of files) assert.equal(readFileSync(join(path, name), "utf8"), text);
 });
 
-test("a file of others that kept ours from being persisted is not moved when ours is renamed", async () => {
+/**
+ * Persists /a while others take its name in the store and a user renames it to /b. The rename and
+ * the move to a conflict name then race; the lookup of `heldName` waits for the other one.
+ */
+async function renameDuringConflict(heldName: "a" | "b") {
   const { root: path, put, ufs, ...fixture } = createMaster();
   const { fileSystem, persistQueue } = fixture;
   await writeAsync(fixture, "/a", [10]);
@@ -65,20 +69,46 @@ test("a file of others that kept ours from being persisted is not moved when our
   assert.ok(task !== undefined);
   const { tempUfsPath, fileId } = task;
   put(tempUfsPath.slice(path.length + 1), "1".repeat(10));
-  let moving = Promise.resolve();
-  ufs.before = async (call) => {
-    if (!call.startsWith(`rename ${tempUfsPath}`)) return;
-    ufs.before = () => {};
-    put("a", "theirs");
-    const move = fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
-    moving = rejects(move, "NOT_FOUND");
+  const moving = Promise.withResolvers<void>();
+  const persisting = Promise.withResolvers<void>();
+  const ended = {
+    a: Promise.allSettled([moving.promise]),
+    b: Promise.allSettled([persisting.promise]),
   };
-  const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
-  const aside = await movesAside(fixture, "/a", () => persistQueue.persisted(fileId, report));
+  ufs.before = (call) => {
+    if (!call.startsWith(`rename ${tempUfsPath}`)) return;
+    ufs.before = async (later) => {
+      if (later === `status ${join(path, heldName)}`) await ended[heldName];
+    };
+    put("a", "theirs");
+    moving.resolve(fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false }));
+  };
+  const persist = () => {
+    persisting.resolve(
+      persistQueue.persisted(fileId, { lengthBytes: 10, ufsFingerprint: "", tempUfsPath }),
+    );
+    return persisting.promise;
+  };
+  const assertBothStored = async (ours: string) => {
+    await persistNext({ root: path, put, ufs, persistQueue }, "1".repeat(10));
+    assert.equal(readFileSync(join(path, "a"), "utf8"), "theirs");
+    assert.equal(readFileSync(join(path, ours), "utf8"), "1".repeat(10));
+  };
+  return { fixture, persist, moving: moving.promise, assertBothStored };
+}
+
+test("a file of others that kept ours from being persisted is not moved when ours is renamed too late", async () => {
+  const { fixture, persist, moving, assertBothStored } = await renameDuringConflict("b");
+  const aside = await movesAside(fixture, "/a", persist);
+  await rejects(moving, "NOT_FOUND");
+  await assertBothStored(aside);
+});
+
+test("a file of others that kept ours from being persisted is not moved when ours is renamed in time", async () => {
+  const { persist, moving, assertBothStored } = await renameDuringConflict("a");
+  await rejects(persist(), "ALREADY_EXISTS");
   await moving;
-  assert.equal(readFileSync(join(path, "a"), "utf8"), "theirs");
-  await persistNext({ root: path, put, ufs, persistQueue }, "1".repeat(10));
-  assert.equal(readFileSync(join(path, aside), "utf8"), "1".repeat(10));
+  await assertBothStored("b");
 });
 
 test("a removal spares the file of others that kept the removed one from being persisted", async () => {
