@@ -57,3 +57,22 @@ test("no other worker is asked when the under store is full", async () => {
   await assert.rejects(new PlacedWrite(context, placement).close(), /has no room: ENOSPC/);
   assert.equal(callCount, 1);
 });
+
+/** Writes a chunk while the masters' answers list the only worker, or not, as given in turn. */
+function writeWhileListed(isListed: boolean[], spaceBytes: number): Promise<void> {
+  const context = contextWith(async () => streamTo(false), ["worker"]);
+  const { list } = context.workers;
+  Object.assign(context.timeouts, { workerAbsenceMs: 0 });
+  context.workers.list = async (signal) => ((isListed.shift() ?? true) ? list(signal) : []);
+  const command = blockCommand(1n, { spaceBytes, isPinned: false, mayOverflow: false });
+  const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
+  return writeChunkTo(new PlacedWrite(context, placement));
+}
+
+test("a write takes the only worker, whenever that returns", async () => {
+  for (const isListed of [[false], [false, false]]) await writeWhileListed(isListed, CHUNK_BYTES);
+});
+
+test("a write does not wait for a worker that is too small", async () => {
+  await assert.rejects(writeWhileListed([], 2 * CHUNK_BYTES), /No worker has room/);
+});

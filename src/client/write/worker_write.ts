@@ -274,7 +274,8 @@ export class PlacedWrite {
    */
   async isPlaceFor(spaceBytes: number): Promise<boolean> {
     if (this.#stream === null) return true;
-    const address = await this.#choose(spaceBytes);
+    const known = await this.#context.workers.list(this.#placement.signal);
+    const address = this.#choose(known, spaceBytes);
     return address !== null && addressKey(address) === this.#where;
   }
 
@@ -423,10 +424,9 @@ export class PlacedWrite {
     return new RockpoolError("CANCELLED", `Writing ${this.#placement.what} was cancelled`);
   }
 
-  async #choose(spaceBytes: number, isSpaceOptional = false): Promise<WorkerNetAddress | null> {
-    const { workers, liveness } = this.#context;
-    const { narrow, signal } = this.#placement;
-    const known = await workers.list(signal);
+  #choose(known: readonly WorkerView[], spaceBytes: number, isSpaceOptional = false) {
+    const { liveness } = this.#context;
+    const { narrow } = this.#placement;
     const choose: WorkerChoice = (some) =>
       this.#best(liveness.responsive(some), spaceBytes, isSpaceOptional) ??
       this.#best(some, spaceBytes, isSpaceOptional);
@@ -449,10 +449,11 @@ export class PlacedWrite {
     for (;;) {
       throwIfAborted(signal);
       if (this.#isCancelled) throw this.#cancelled();
-      const address = await this.#choose(spaceBytes, isSpaceOptional);
+      const known = await this.#context.workers.list(signal);
+      const address = this.#choose(known, spaceBytes, isSpaceOptional);
       if (address !== null) return address;
       // The masters list no worker that is restarting. Those that are too small stay so.
-      const isAway = (await this.#context.workers.list(signal)).length === 0;
+      const isAway = known.length === 0;
       const limitMs = this.#failed.size === 0 && !isAway ? unsuitedUntilMs : deadlineMs;
       const reason = last ?? (isAway ? NO_WORKER : null);
       if (performance.now() >= limitMs) throw this.#noWorker(reason);
