@@ -27,12 +27,8 @@ export const CONTENT_HEADERS: readonly string[] = [
 export const INCIDENTAL_METADATA: readonly string[] = ["mtime", "md5chksum", "s3cmd-attrs"];
 
 /** Words for a digest, length or time of the bytes, by the conventions of common tools. */
-const MEASURE =
+export const MEASURE =
   "(md5(sum|chksum)?|sha-?\\d+(sum)?|crc(32c?|64)?|checksum|digest|hash|etag|mtime|s3cmd-attrs|content-length)";
-/** Words that leave such a name one of the object itself, unlike `git` in `git-hash`. */
-const NEUTRAL =
-  "(content|large|file|object|data|payload|hex|base64|b64|x|amz|unencrypted|gcsfuse|goog|reserved)";
-const OF_BYTES = new RegExp(`^(${NEUTRAL}[-_.])*${MEASURE}([-_.](${MEASURE}|${NEUTRAL}))*$`, "i");
 const HAS_MEASURE = new RegExp(`(^|[-_.])${MEASURE}($|[-_.])`, "i");
 
 /** An extended attribute of a rewrite: the `Content-Encoding` that its first bytes show. */
@@ -98,13 +94,11 @@ export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
 export function survivesChange(name: string, value: unknown, change: ContentChange): boolean {
   if (change.isRewrite === true && name === "content-encoding")
     return typeof value === "string" && value.toLowerCase() === change.encoding;
-  // After a rewrite, `model-sha256` is as outdated as the `git-hash` of the old content.
-  if (change.isRewrite === true) return !name.startsWith(ENVELOPE) && !namesMeasure(name);
-  return !(name.startsWith(META) && OF_BYTES.test(name.slice(META.length)));
+  return !namesMeasure(name) && !(change.isRewrite === true && name.startsWith(ENVELOPE));
 }
 
-/** Includes metadata such as `git-hash`, which feature level 15 drops at any change. */
-export const namesMeasure = (name: string) =>
+/** No name tells the `csv-sha256` of the bytes from the `git-hash` of their source. */
+const namesMeasure = (name: string) =>
   name.startsWith(META) && HAS_MEASURE.test(name.slice(META.length));
 
 /** Those that still hold for the changed bytes. */

@@ -81,6 +81,8 @@ export const SINCE = {
 
   /** An open file may be amended under a write-through lease, which default writes have. */
   amendedDefaultWrites: 17,
+  /** An edit drops the same digests from S3 metadata as a rewrite. */
+  droppedDigests: 17,
 } as const;
 
 /** Whether commands are applied only after their under store has changed. */

@@ -76,9 +76,9 @@ const PROVENANCE = ["git-hash", "commit-sha1", "image-digest", "config_hash", "i
 const DIGESTS = ["sha256", "content-md5", "gcsfuse_mtime", "large_file_sha1", "s3cmd-attrs"];
 const metadataOf = (names: readonly string[]) => new Map(names.map((name) => [META + name, "x"]));
 
-test("an append keeps metadata that is not of its bytes", () => {
-  const others = ["team", ...PROVENANCE];
-  const headers = metadataOf([...others, ...DIGESTS, "checksum-sha-256"]);
+test("an append keeps no digest under any name, and all other metadata", () => {
+  const others = ["team", "hashtag", "x-amz-key-v2"];
+  const headers = metadataOf([...others, ...PROVENANCE, ...DIGESTS, "csv-sha256", "sha256-sum"]);
   assert.deepEqual(forNewContent(headers, {}), metadataOf(others));
 });
 

@@ -10,8 +10,8 @@
 import {
   type ContentChange,
   ENCODING,
+  MEASURE,
   META,
-  namesMeasure,
   survivesChange,
 } from "../../../base/common/object_headers.ts";
 import { SINCE } from "../rules.ts";
@@ -23,9 +23,19 @@ const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
 
 type Change = ContentChange & { readonly rules: number };
 
+/** At feature level 16, only metadata whose name has no other words goes with an edit. */
+const NEUTRAL =
+  "(content|large|file|object|data|payload|hex|base64|b64|x|amz|unencrypted|gcsfuse|goog|reserved)";
+const OWN_MEASURE = new RegExp(
+  `^(${NEUTRAL}[-_.])*${MEASURE}([-_.](${MEASURE}|${NEUTRAL}))*$`,
+  "i",
+);
+
 function survives(name: string, value: unknown, { rules, isRewrite, encoding }: Change): boolean {
-  if (rules >= SINCE.keptMetadata) return survivesChange(name, value, { isRewrite, encoding });
-  return survivesChange(name, value, { isRewrite }) && !namesMeasure(name);
+  if (rules < SINCE.keptMetadata) return survivesChange(name, value, { isRewrite });
+  if (rules < SINCE.droppedDigests && isRewrite !== true)
+    return !(name.startsWith(META) && OWN_MEASURE.test(name.slice(META.length)));
+  return survivesChange(name, value, { isRewrite, encoding });
 }
 
 function surviving([name, value]: [string, unknown], change: Change): [string, unknown][] {
