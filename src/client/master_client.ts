@@ -254,12 +254,15 @@ export class MasterClient {
         options: {
           loadMetadataType: LoadMetadataPType[options.loadMetadata],
           commonOptions: {
+            // By it, a retry is refused like its first attempt.
+            operationId: options.isOverwrite ? this.#commonOptions().operationId : undefined,
             syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs,
             isWriteBack: (options.awaitsPersist && this.#settings.isWriteBack) || undefined,
           },
           accessMode: options.accessBits === undefined ? undefined : bitsToWire(options.accessBits),
           awaitsPersist: options.awaitsPersist,
           unlessWriteBack: options.unlessWriteBack,
+          isOverwrite: options.isOverwrite,
           watch: options.watch,
         },
       },

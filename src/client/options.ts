@@ -101,9 +101,11 @@ export type StatusOptions = CallOptions & {
   readonly loadMetadata?: LoadMetadata;
   /** What the user must be allowed to do with it: 4 read, 2 write, 1 execute. */
   readonly accessBits?: number;
+  /** The caller is about to write over the file, so this fails once as an overwrite would. */
+  readonly isOverwrite?: boolean;
   /**
-   * A file that is to be persisted goes ahead of the queue, and the answer waits for it. Older
-   * masters ignore this, so check `persistence`.
+   * Files at or below the path that are to be persisted go ahead of the queue, and the answer waits
+   * for them. Older masters ignore this, so check `persistence`.
    */
   readonly awaitsPersist?: boolean;
   /** With `awaitsPersist`: not in a staging directory, nor where write-back is chosen. */

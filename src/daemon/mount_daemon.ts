@@ -89,7 +89,6 @@ export function userClients(
       groups,
       via: "mount",
       instanceId,
-      comparesWithStore: false, // the mount syncs such files itself
       localBlocks,
       hostName: hostNameOf(configuration),
       authentication: configuration.get(CommonKeys.authenticationType),

@@ -129,13 +129,29 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
       await sh(`rm ${name}`);
     });
 
-  test("a file that is still empty is removed, also if they have written it anew", async () => {
-    for (const name of ["blank", "blanked"])
-      await mounted.files.writeFile(`/${name}`, "", { writeType: "CACHE_THROUGH" });
-    await rm(inStore("blanked"));
-    await writeFile(inStore("blanked"), "");
-    await sh("rm blank blanked");
-    assert.deepEqual([inStore("blank"), inStore("blanked")].filter(existsSync), []);
+  test("a file that nobody has read is overwritten at once", async () => {
+    await outdate("unlisted/blind");
+    await sh("test -s unlisted/blind; echo mine > unlisted/blind");
+    assert.equal(await readFile(inStore("unlisted/blind"), "utf8"), "mine\n");
+  });
+
+  for (const change of ["cat copy >", "cp copy next; mv next", "rm"])
+    test(`"${change}" fails once after a read by another host, or by an earlier process`, async () => {
+      const name = `elsewhere/${change.length}`;
+      await outdate(name);
+      await sh(`cat ${name} > copy`, 1);
+      await mounted.mountAgain(1);
+      await assert.rejects(sh(`${change} ${name}`), CANCELED);
+      assert.equal(await readFile(inStore(name), "utf8"), "theirs\n");
+      await sh(`${change} ${name}`);
+    });
+
+  test("a version that was read under a directory's lease is removed at once", async () => {
+    for (let n = 0; n < 20; n++) await cache(`hot/${n}`);
+    await sh("cat hot/*");
+    await writeFile(inStore("hot/7"), "theirs\n");
+    await mounted.files.getStatus("/hot/7", { syncIntervalMs: 0 });
+    assert.equal(await sh("cat hot/1? hot/1? > /dev/null; cat hot/7; rm hot/7"), "theirs\n");
   });
 
   test("a file that nobody has read goes by its name", async () => {
@@ -195,8 +211,7 @@ describe("a new file whose name others take in the store", { skip: reasonNotToMo
       const restore = () => rename(mounted.at(`${name}~`), mounted.at(name));
       await writeFile(mounted.at(`${name}~`), "backup");
       await assert.rejects((await overtaken(name, lengthBytes)).close(), { code: "EEXIST" });
-      for (const _ of ["first", "again"])
-        await assert.rejects(restore(), { code: /ECANCELED|EEXIST/ });
+      await assert.rejects(restore(), { code: /ECANCELED|EEXIST/ });
       assert.equal(await readFile(mounted.at(name), "utf8"), "theirs");
       await restore();
       assert.equal(await readFile(inStore(name), "utf8"), "backup");
@@ -206,6 +221,7 @@ describe("a new file whose name others take in the store", { skip: reasonNotToMo
   test("a lost name that is free again can be renamed to", async () => {
     await writeFile(mounted.at("freed~"), "backup");
     await assert.rejects((await overtaken("freed", 5)).close(), { code: "EEXIST" });
+    assert.equal(await mounted.text("/freed"), "theirs");
     await mounted.files.delete("/freed");
     await rename(mounted.at("freed~"), mounted.at("freed"));
     assert.equal(await readFile(inStore("freed"), "utf8"), "backup");

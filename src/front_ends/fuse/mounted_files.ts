@@ -34,7 +34,6 @@ import { TRANSFER_BYTES_MAX } from "./kernel/protocol.ts";
 import type { FuseRequest, Operation, OperationOf } from "./kernel/request.ts";
 import type { Actor } from "./names/addressing.ts";
 import { Directories } from "./names/directories.ts";
-import { ExternalWrites } from "./names/external_writes.ts";
 import { type Node, Nodes } from "./names/nodes.ts";
 import { Retries } from "./names/retries.ts";
 import { type Known, View } from "./names/view.ts";
@@ -162,7 +161,6 @@ export class MountedFiles {
     );
     const nodes = new Nodes(root, recorder);
     const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
-    const external = new ExternalWrites(view);
     this.#view = view;
     this.#streams = parts.streams === true;
     this.#files = new OpenFiles(
@@ -175,11 +173,10 @@ export class MountedFiles {
         readBudgets: new ReadBudgets(parts.memoryBytes),
         streams: this.#streams,
       },
-      external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),
     );
     this.#directories = new Directories(view, recorder);
-    this.#tree = new Tree(view, this.#files, this.#directories, external);
+    this.#tree = new Tree(view, this.#files, this.#directories);
     this.#xattrs = new Xattrs(view, (node) => this.#files.sendDeferred(node));
     this.#space = new Space(cluster, parts.root.path);
     this.#identities = new Identities(accounts, parts.squashesUsers ? parts.ownUser : null);

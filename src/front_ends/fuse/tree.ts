@@ -15,7 +15,6 @@ import { FILE_TYPE, FILE_TYPE_MASK, RENAME_FLAG } from "./kernel/protocol.ts";
 import type { OperationOf } from "./kernel/request.ts";
 import { type Actor, childPath, type PathCall } from "./names/addressing.ts";
 import type { Directories } from "./names/directories.ts";
-import type { ExternalWrites } from "./names/external_writes.ts";
 import type { Node } from "./names/nodes.ts";
 import { checkStorable } from "./names/storable_names.ts";
 import { type Known, type View, WRITE } from "./names/view.ts";
@@ -35,13 +34,11 @@ export class Tree {
   readonly #files: OpenFiles;
   readonly #directories: Directories;
   readonly #deferrals = new Deferrals();
-  readonly #external: ExternalWrites;
 
-  constructor(view: View, files: OpenFiles, directories: Directories, external: ExternalWrites) {
+  constructor(view: View, files: OpenFiles, directories: Directories) {
     this.#view = view;
     this.#files = files;
     this.#directories = directories;
-    this.#external = external;
   }
 
   /** Null for a missing name. */
@@ -143,10 +140,9 @@ export class Tree {
   ): Promise<void> {
     const node = this.#view.nodes.child(parent, name);
     const path = () => childPath(parent.path, name);
-    const ifUnchanged = await this.#external.checkName(actor, path(), node);
     const remove = () =>
       this.#view.address.byName(actor, [parent, ...expected(actor, node)], (files) =>
-        files.delete(path(), { ifUnchanged, waitsForStore: true }),
+        files.delete(path(), { waitsForStore: true }),
       );
     await answering(this.#files.removing(actor, node, remove), {
       FAILED_PRECONDITION: kind === "unlink" ? "EBUSY" : "ENOTEMPTY",
@@ -171,12 +167,10 @@ export class Tree {
     await checkStorable(this.#view, actor, toParent, toName);
     // POSIX asks for this since ".." changes. Other clients do not need it.
     if (node?.type === "directory" && toParent !== parent) await this.access(actor, node, WRITE);
-    const ifUnchanged = await this.#external.checkName(actor, to(), replaced);
     if (node !== undefined) await this.#files.beforeRename(actor, node);
     const options = {
       isOverwrite: flags === 0,
       replacesEmptyDirectory: flags === 0,
-      ifUnchanged,
       waitsForStore: true,
     };
     const rename = (files: FileSystem) => files.rename(childPath(parent.path, name), to(), options);

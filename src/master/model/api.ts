@@ -59,8 +59,6 @@ export type Call = {
   readonly syncIntervalMs?: number;
   /** Unless an interval is set, each listing asks the store, since engines plan from lengths. */
   readonly listsCurrent?: boolean;
-  /** A mount syncs a file before it overwrites it, and compares the versions itself. */
-  readonly isOfMount?: boolean;
   /**
    * When the client disconnected, by the monotonic clock; null while it is connected. Left out for
    * calls without a connection.
@@ -260,7 +258,9 @@ export type CompleteFileOptions = {
 export type StatusOptions = {
   readonly loadMetadata: LoadMetadata;
   readonly accessBits: number;
-  /** Answers only when a file that is to be persisted is in its under store. */
+  /** The caller is about to write over the file; see shown_versions.ts. */
+  readonly isOverwrite?: boolean;
+  /** Answers only when the files at or below the path that are to be persisted are stored. */
   readonly awaitsPersist?: boolean;
   /** With `awaitsPersist`: not where write-back applies. */
   readonly unlessWriteBack?: boolean | undefined;

@@ -11,7 +11,7 @@ import type { Listed } from "../model/listing.ts";
 import { mayAccess, READ } from "../model/permissions.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
-type Parts = Pick<NamespaceParts, "state" | "blocks" | "infoOf">;
+type Parts = Pick<NamespaceParts, "state" | "blocks" | "infoOf" | "shown">;
 
 /** A complete file of one block, without optional attributes. */
 function isPlain(inode: Inode): inode is FileInode {
@@ -49,7 +49,9 @@ export function leasedChildren(
   return entries.map(({ inode, path }, position) => {
     // A path with properties may have its own sync interval.
     const isConfigured = configured.size > 0 && configured.has(path);
-    const mayCover = !isConfigured && mayAccess(principal, inode, READ);
+    // The leader must hear of the first read of an unshown version.
+    const mayCover =
+      !isConfigured && mayAccess(principal, inode, READ) && !parts.shown.isUnshown(inode);
     if (mayCover && isPlain(inode)) {
       const kind = kindOf(parts, inode);
       const template = templates.get(kind);

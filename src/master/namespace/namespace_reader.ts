@@ -136,12 +136,13 @@ export class NamespaceReader {
     const walk = walkToExisting(this.contextOf(call), path);
     const inode = lastOf(walk);
     if (options.accessBits !== 0) checkAccessTo(call.principal, walk, inode, options.accessBits);
+    if (options.isOverwrite === true) this.#parts.shown.requireForOpen(call, path);
     const { watch } = options;
     if (watch !== undefined)
       this.#parts.sessions.watch(watch.sessionId, walk.inodes, watch.durationMs);
     const own = this.infoOf(inode, path);
     const reads = (options.accessBits & READ) !== 0;
-    if (showsContent(call, inode, reads)) this.#parts.shown.noteRead(inode);
+    if (showsContent(inode, reads)) this.#parts.shown.noteRead(inode);
     const info =
       own.posix === undefined ? own : await followLink(this.#linkParts(call), call, own, reads);
     return (await this.#places.addTo([info]))[0] ?? info;
@@ -464,10 +465,10 @@ export class NamespaceReader {
   }
 }
 
-/** The status of an empty file tells all its bytes. A mount compares the version that it syncs. */
-function showsContent(call: Call, inode: Inode, reads: boolean): boolean {
+/** The status of an empty file tells all its bytes. */
+function showsContent(inode: Inode, reads: boolean): boolean {
   if (inode.kind !== "file" || !inode.isCompleted) return false;
-  return reads || inode.lengthBytes === 0 || (call.isOfMount === true && call.syncIntervalMs === 0);
+  return reads || inode.lengthBytes === 0;
 }
 
 /** Links share the id of their file, which therefore is no position in a listing. */

@@ -113,6 +113,7 @@ function reads(ports: MasterServicePorts) {
             loadMetadata: loadMetadataFromWire(options?.loadMetadataType),
             accessBits: options?.accessMode === undefined ? 0 : bitsFromWire(options.accessMode),
             ...(awaitsPersist && { awaitsPersist, unlessWriteBack: options.unlessWriteBack }),
+            ...(options?.isOverwrite === true && { isOverwrite: true }),
             ...(options?.watch === undefined ? {} : { watch: options.watch }),
           },
         );

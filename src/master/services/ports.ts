@@ -201,10 +201,7 @@ export async function callOf(
     operationId: operationIdFromWire(common.operationId),
   };
   if (call.operationId !== null) call.peer = context.peer;
-  if (context.caller.via === "mount") {
-    call.links = "kept";
-    call.isOfMount = true;
-  }
+  if (context.caller.via === "mount") call.links = "kept";
   if (common.guard !== undefined)
     call.principal = { guard: guardFromWire(common.guard), ...call.principal };
   if (common.waitsForStore === true) call.held = context;

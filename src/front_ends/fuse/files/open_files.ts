@@ -18,10 +18,9 @@ import { answering, FuseError } from "../kernel/errno.ts";
 import { ALLOCATE_KEEP_SIZE, OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
 import { type Actor, childPath } from "../names/addressing.ts";
-import { type ExternalWrites, SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import { checkStorable } from "../names/storable_names.ts";
-import { READ, type View, WRITE } from "../names/view.ts";
+import { READ, SYNCED, type View, WRITE } from "../names/view.ts";
 import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { handleOfRow, rowOfHandle } from "../recovery/saved_handle.ts";
 import { Footers } from "./footers.ts";
@@ -56,7 +55,6 @@ export class OpenFiles {
   readonly locks: Locks;
   readonly #parts: OpenFileParts;
   readonly #view: View;
-  readonly #external: ExternalWrites;
   readonly #footers = new Footers();
   readonly #byNode = new TransientMap<number, Shared>();
   readonly #handles = new TransientMap<number, Handle>();
@@ -66,7 +64,6 @@ export class OpenFiles {
 
   constructor(
     parts: Omit<OpenFileParts, "onLost">,
-    external: ExternalWrites,
     onLost: (path: string, error: unknown) => void,
   ) {
     this.#parts = {
@@ -76,14 +73,11 @@ export class OpenFiles {
             handle.failure = { error, isFinal };
             parts.recorder.touch("handles", handle.number);
           }
-        // The store has a file of that name, which the program's cleanup would remove.
-        if (error.code === "EEXIST") external.protect(node.path);
         onLost(node.path, error.cause ?? error);
       },
       ...parts,
     };
     this.#view = parts.view;
-    this.#external = external;
     this.locks = new Locks(parts.view.cluster, parts.recorder);
     parts.recorder.register(
       "files",
@@ -171,7 +165,6 @@ export class OpenFiles {
     try {
       const file = await this.#currentFile(actor, node, mode);
       if (!mode.writes && file.lengthBytes === 0) requireFinished(file.status);
-      if (mode.reads && !mode.truncates) this.#external.noteRead(file.status);
       // Nobody waits for this open, and its truncation would hit what has been written since.
       if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
       return await this.#addHandle(actor, file, mode, null);
@@ -213,12 +206,11 @@ export class OpenFiles {
   ): Promise<FileStatus> {
     if (writes) {
       const accessBits = WRITE | (reads ? READ : 0);
-      const status = await this.#view.confirm(actor, node, { accessBits, ...SYNCED });
-      if (truncates || !(reads || appends)) this.#external.checkVersion(status);
-      return status;
+      const isOverwrite = truncates || !(reads || appends);
+      return this.#view.confirm(actor, node, { accessBits, isOverwrite, ...SYNCED });
     }
     // An empty file may have grown in its store, and a large one is worth fresh block locations.
-    const cached = await this.#view.current(actor, node, READ);
+    const cached = await this.#view.current(actor, node, READ, { isRead: true });
     if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= SMALL_FILE_BYTES)
       return cached;
     return this.#view.confirm(actor, node, { accessBits: READ });

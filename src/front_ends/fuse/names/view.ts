@@ -29,6 +29,8 @@ import { Walks } from "./walks.ts";
 
 export const READ = 4;
 export const WRITE = 2;
+/** Has the masters compare a file with its under store. */
+export const SYNCED = { syncIntervalMs: 0 } as const;
 const STATUSES_MAX = 100_000;
 /** A watch outlasts its name, which a listing may renew without one. */
 const WATCH_EXTRA_MS = 20_000;
@@ -65,13 +67,9 @@ export function isAllowedByMode(
   return user === owner ? has(6) : acl.length === 0 && has(3) && has(0);
 }
 
-/**
- * A lease has a status in a tenth of the memory, and outside the heap. That a file was shown as
- * empty must outlast the lease (external_writes.ts).
- */
+/** A lease has a status in a tenth of the memory, and outside the heap. */
 function isKeptByLease({ status, watch }: Known): boolean {
-  const hasBytes = status.type === "file" && status.lengthBytes > 0;
-  return hasBytes && status.isLeased === true && watch === undefined;
+  return status.type === "file" && status.isLeased === true && watch === undefined;
 }
 
 /**
@@ -221,15 +219,23 @@ export class View {
     );
   }
 
-  /** The cached status, if it is current and shows that the caller has these rights. */
-  async current(actor: Actor, node: Node, bits: number): Promise<FileStatus | null> {
+  /**
+   * The cached status, if it is current and shows that the caller has these rights.
+   * @param options `isRead`: the leader must know of the read, to guard the next version
+   */
+  async current(
+    actor: Actor,
+    node: Node,
+    bits: number,
+    { isRead = false } = {},
+  ): Promise<FileStatus | null> {
     const leased = (bits & ~READ) === 0 ? await this.#leasedNode(actor, node) : null;
     if (leased !== null) return leased.status;
     const known = await this.#leases.lookedUp(actor.identity, node.path);
     if (known?.status.nodeId !== node.nodeId || this.#isAliased(node)) return null;
     const { status, identity, accessBits = 0 } = known;
-    const isAllowed = (accessBits & bits) === bits || isAllowedByMode(status, identity.user, bits);
-    return isAllowed ? status : null;
+    if ((accessBits & bits) === bits) return status;
+    return !isRead && isAllowedByMode(status, identity.user, bits) ? status : null;
   }
 
   async #leasedNode(actor: Actor, node: Node): Promise<Known | null> {

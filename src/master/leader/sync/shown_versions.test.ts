@@ -182,3 +182,22 @@ test("no delete goes through a link of the store, and the link itself can be rem
   assert.equal(stored(master), "weights");
   assert.ok(existsSync(join(master.root, "d/sub/g")));
 });
+
+test("a program that falls back on another change fails there, too", async () => {
+  const master = await replacedAfter(read);
+  const open = { ...STATUS, isOverwrite: true };
+  const overwrite = () =>
+    master.fileSystem.getStatus({ ...root, syncIntervalMs: 0 }, at("/d/f"), open);
+  await rejects(overwrite(), "FAILED_PRECONDITION", UNSHOWN);
+  await rejects(CHANGES.delete(master), "FAILED_PRECONDITION", UNSHOWN);
+  await rejects(CHANGES["rename over it"](master), "FAILED_PRECONDITION", UNSHOWN);
+  await overwrite();
+});
+
+test("a rename ends no protection", async () => {
+  const master = await replacedAfter(read);
+  await master.fileSystem.rename(root, at("/d/f"), at("/backup"), { isOverwrite: false });
+  const remove = () => master.fileSystem.remove(root, at("/backup"), REMOVE);
+  await rejects(remove(), "FAILED_PRECONDITION", /backup was changed in the under store/);
+  await remove();
+});

@@ -2,8 +2,9 @@
  * Keeps deletes and overwrites from destroying what nobody has seen.
  *
  * A file that was read or listed within the sync interval may be what a program has decided on. If
- * a sync replaces it, the new version is *unshown* until it is read or listed, or one change has
- * failed for it. Other files are replaced and deleted at once, as in a bucket.
+ * a sync replaces it, the new version is *unshown* until it is read or listed. Each way of
+ * destroying it fails once, since programs fall back on another: `cp -f` removes a file that it
+ * cannot open. Other files are replaced and deleted at once, as in a bucket.
  *
  * Nothing here is replicated. A new leader takes the files of earlier ones as just shown.
  * @module
@@ -13,8 +14,8 @@ import { BoundedMap } from "../../../base/common/bounded_map.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { containerIdOf, type InodeId } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
-import { childOf, isWithin, type Path } from "../../../base/common/path.ts";
-import { destroyedBy } from "../../commands/store_ops/destroyed.ts";
+import { childOf, isWithin, nameOf, type Path, parentOf } from "../../../base/common/path.ts";
+import { type Destroyed, destroyedBy } from "../../commands/store_ops/destroyed.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command, UfsFact } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -35,8 +36,11 @@ type Parts = Pick<LeaderParts, "state" | "journal" | "world" | "proposer"> & {
   readonly settings: PathSettings;
 };
 
-/** The unshown versions in one directory. */
-type Unshown = { readonly fingerprints: Map<string, string>; readonly untilMs: number };
+/** A fingerprint, or the id of a file that was renamed, which may change its fingerprint. */
+type Version = { readonly key: string | InodeId; readonly refusedWays: Set<Destroyed["way"]> };
+/** The unshown versions in one directory, by name. */
+type Unshown = { readonly versions: Map<string, Version>; readonly untilMs: number };
+type Found = { readonly file: Inode; readonly path: Path; readonly version: Version };
 
 export class ShownVersions {
   readonly #parts: Parts;
@@ -70,9 +74,8 @@ export class ShownVersions {
     this.#noteShown(file);
   }
 
-  #noteShown({ parentId, name, ufsFingerprint }: Inode): void {
-    const fingerprints = this.#unshown.get(parentId)?.fingerprints;
-    if (fingerprints?.get(name) === ufsFingerprint) fingerprints.delete(name);
+  #noteShown(file: Inode): void {
+    if (this.isUnshown(file)) this.#unshown.get(file.parentId)?.versions.delete(file.name);
   }
 
   noteWritten(fileId: InodeId): void {
@@ -106,25 +109,46 @@ export class ShownVersions {
     }
   }
 
+  /** An external file has taken the name of an open one, whose writer is likely to clean up. */
+  noteTaken({ parentId, name }: Inode): void {
+    this.#protect(parentId, name, REMOVED, this.#now() + WINDOW_MIN_MS);
+  }
+
   /** Some programs replace a file by a delete and a create. */
   #noteAdded(directoryId: InodeId, { name, fingerprint }: UfsFact, isAhead: boolean): void {
-    const fingerprints = this.#unshown.get(directoryId)?.fingerprints;
-    if (fingerprints?.get(name) === REMOVED) fingerprints.set(name, fingerprint);
+    const known = this.#unshown.get(directoryId);
+    if (known?.versions.get(name)?.key === REMOVED)
+      this.#protect(directoryId, name, fingerprint, known.untilMs);
     if (isAhead) this.#loadedAhead.setNewest(directoryId, true);
   }
 
   #noteReplaced(old: Inode, directory: Path, fingerprint: string): void {
     const windowMs = Math.max(WINDOW_MIN_MS, this.#parts.settings.syncIntervalMs(directory));
     const known = this.#unshown.get(old.parentId);
-    const earlierMs = known?.fingerprints.has(old.name) === true ? known.untilMs : -Infinity;
+    const earlierMs = known?.versions.has(old.name) === true ? known.untilMs : -Infinity;
     const untilMs = Math.max(this.#lastShownMs(old) + windowMs, earlierMs);
+    this.#protect(old.parentId, old.name, fingerprint, untilMs);
+  }
+
+  #protect(directoryId: InodeId, name: string, key: Version["key"], untilMs: number): void {
     if (untilMs <= this.#now()) return;
+    const known = this.#unshown.get(directoryId);
     if (known === undefined) this.#dropExpired();
-    const fingerprints = (known?.fingerprints ?? new Map()).set(old.name, fingerprint);
-    this.#unshown.set(old.parentId, {
-      fingerprints,
+    const versions: Unshown["versions"] = known?.versions ?? new Map();
+    versions.set(name, { key, refusedWays: new Set() });
+    this.#unshown.set(directoryId, {
+      versions,
       untilMs: Math.max(untilMs, known?.untilMs ?? -Infinity),
     });
+  }
+
+  /** A backup, as `sed -i.bak` makes it, has the version that its program has not read. */
+  #followRename(from: Path, to: Path): void {
+    const { view } = this.#parts.state;
+    const [file, parent] = [targetOf(view.walk(from)), targetOf(view.walk(parentOf(to)))];
+    if (file === null || parent === null || !this.isUnshown(file)) return;
+    const untilMs = this.#unshown.get(file.parentId)?.untilMs ?? -Infinity;
+    this.#protect(parent.id, nameOf(to), file.id, untilMs);
   }
 
   #lastShownMs({ id, parentId }: Inode): number {
@@ -156,17 +180,31 @@ export class ShownVersions {
    * Fails a change once if it would destroy unshown versions. An invalid one gets its own error.
    * @throws RockpoolError FAILED_PRECONDITION with the reason UNSHOWN_VERSION
    */
-  require({ principal, operationId, isPipelined }: Call, command: Command): void {
+  require(call: Call, command: Command): void {
     if (this.#unshown.size === 0) return;
+    const { state, proposer } = this.#parts;
+    const isValid = () => call.isPipelined === true || proposer.isValid(call.principal, command);
+    const destroyed = destroyedBy(state.view, command);
+    if (destroyed !== null) this.#require(call, destroyed, isValid);
+    if ((command.kind === "rename" || command.kind === "renameToPersist") && isValid())
+      this.#followRename(command.path, command.dstPath);
+  }
+
+  /** Like `require`, for a file that is being opened to be written over. */
+  requireForOpen(call: Call, path: Path): void {
+    this.#require(call, { path, way: "overwrite" }, () => true);
+  }
+
+  #require({ operationId }: Call, { path, way }: Destroyed, isValid: () => boolean): void {
     const earlier = this.#refusals.get(operationText(operationId));
     if (earlier !== undefined) throw earlier;
-    const { state, proposer } = this.#parts;
-    const destroyed = destroyedBy(state.view, command);
-    const found = destroyed === null ? [] : [...this.#unshownWithin(destroyed)];
+    const found = [...this.#unshownWithin(path)].filter((one) => !one.version.refusedWays.has(way));
     const [first] = found;
-    if (first === undefined || !(isPipelined === true || proposer.isValid(principal, command)))
-      return;
-    for (const { file } of found) this.noteRead(file);
+    if (first === undefined || !isValid()) return;
+    for (const { file, version } of found) {
+      version.refusedWays.add(way);
+      this.#shownMs.setNewest(file.id, this.#now());
+    }
     mark("change.refusedAsUnshown");
     const others = found.length > 1 ? ` (and ${found.length - 1} more files)` : "";
     const refusal = new RockpoolError(
@@ -179,24 +217,33 @@ export class ShownVersions {
     throw refusal;
   }
 
-  *#unshownWithin(top: Path): Iterable<{ file: Inode; path: Path }> {
+  *#unshownWithin(top: Path): Iterable<Found> {
     const { view } = this.#parts.state;
     const target = targetOf(view.walk(top));
-    if (target?.kind === "file" && this.#isUnshown(target)) yield { file: target, path: top };
+    if (target?.kind === "file") yield* this.#found(target, top);
     if (target?.kind !== "directory" || target.childCount === 0) return;
-    for (const [id, { fingerprints }] of this.#unshown) {
+    for (const [id, { versions }] of this.#unshown) {
       const directory = view.pathOf(id);
       if (directory === null || !isWithin(top, directory)) continue;
-      for (const name of fingerprints.keys()) {
-        const file = view.child(id, name);
-        if (file !== null && this.#isUnshown(file)) yield { file, path: childOf(directory, name) };
-      }
+      for (const name of versions.keys())
+        yield* this.#found(view.child(id, name), childOf(directory, name));
     }
   }
 
-  #isUnshown({ parentId, name, ufsFingerprint }: Inode): boolean {
+  *#found(file: Inode | null, path: Path): Iterable<Found> {
+    const version = file && this.#unshownVersionOf(file);
+    if (file && version) yield { file, path, version };
+  }
+
+  isUnshown(file: Inode): boolean {
+    return this.#unshownVersionOf(file) !== null;
+  }
+
+  #unshownVersionOf({ id, parentId, name, ufsFingerprint }: Inode): Version | null {
     const known = this.#unshown.get(parentId);
-    return known?.fingerprints.get(name) === ufsFingerprint && known.untilMs > this.#now();
+    const version = known?.versions.get(name);
+    if (known === undefined || version === undefined || known.untilMs <= this.#now()) return null;
+    return version.key === ufsFingerprint || version.key === id ? version : null;
   }
 
   #now(): number {

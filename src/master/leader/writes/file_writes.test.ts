@@ -140,9 +140,9 @@ test("a rejected publication changes nothing, and can be repeated", async () => 
 
 test("an external file is replaced only by an unconditional staged overwrite", async () => {
   const { stage, put, stored, status } = setUp(null);
-  const exclusive = await stage("mine");
+  const exclusive = await stage("mine", { placement: "staged" });
   put("d/f", "hers");
-  await rejects(exclusive.publish(), "ALREADY_EXISTS");
+  await rejects(exclusive.publish({ place: { path: PATH, isOverwrite: false } }), "ALREADY_EXISTS");
   await exclusive.abort();
   const seen = [{ path: PATH, id: (await status()).id, xattr: {} }];
   const write = await stage("mine", { placement: "staged" });
@@ -151,6 +151,17 @@ test("an external file is replaced only by an unconditional staged overwrite", a
   put("d/f", "hers once more");
   await write.publish(OVER);
   assert.equal(stored(), "mine");
+});
+
+test("the clean-up of a writer whose name an external file has taken fails once", async () => {
+  const { stage, put, stored, fileSystem } = setUp(null);
+  const write = await stage("mine");
+  put("d/f", "hers");
+  await rejects(write.publish(), "ALREADY_EXISTS");
+  await write.abort();
+  await assert.rejects(fileSystem.remove(root, PATH, REMOVE), { reason: "UNSHOWN_VERSION" });
+  assert.equal(stored(), "hers");
+  await fileSystem.remove(root, PATH, REMOVE);
 });
 
 test("bytes that are short, or that only their worker sees, are not published", async () => {

@@ -372,6 +372,9 @@ export class FileWrites {
       else if (lease.placement !== "named") await this.#revoke(call, lease, false);
       return value.kind === "inode" ? value.id : null;
     } catch (error) {
+      const open = lease.placement === "named" ? this.#openFile(lease.fileId) : null;
+      if (open !== null && isRockpoolError(error, "ALREADY_EXISTS"))
+        this.#parts.shown.noteTaken(open.file);
       // Alluxio's client never aborts, and no user could delete what it has staged.
       const hasStaged = lease.staging !== null || lease.placement !== "named";
       const isHarmful = hasStaged || this.#parts.markers.isMarker(path);
