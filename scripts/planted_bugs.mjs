@@ -24,9 +24,9 @@ export const PLANTED_BUGS = [
   {
     name: "durableBeforeSync",
     file: wal,
-    find: "    await this.#writeDurably(segment, descriptor === null ? [batchPart] : [descriptor, batchPart]);\n    this.#noteDurable(segment, bytes.length);",
+    find: "    await this.#writeDurably(segment, this.#descriptor.partsFor(segment.identity, state, part));\n    this.#noteDurable(segment, bytes.length);",
     replace:
-      "    this.#noteDurable(segment, bytes.length);\n    void this.#writeDurably(segment, descriptor === null ? [batchPart] : [descriptor, batchPart]);",
+      "    this.#noteDurable(segment, bytes.length);\n    void this.#writeDurably(segment, this.#descriptor.partsFor(segment.identity, state, part));",
   },
   {
     name: "voteBeforeDurable",

@@ -432,18 +432,16 @@ export class Nemesis {
     else this.#wipe(node);
   }
 
-  /**
-   * @param isProven true when the log is idle, so that damage to its newest batch can be detected
-   */
-  #rot(node: SimNode, isProven: boolean): void {
+  /** @param isAtEnd spares descriptors and copies, so that the damage can be detected */
+  #rot(node: SimNode, isAtEnd: boolean): void {
     const { segmentBytes } = this.#plan.node;
-    const where = isProven
+    const where = isAtEnd
       ? rotAtEnd(node.disk, segmentBytes, this.#random)
       : rotAnywhere(node.disk, this.#random);
     if (where === null) return;
     this.count("rot");
     this.damaged.add(node);
-    if (!isProven) this.#forgetful.add(node);
+    if (!isAtEnd) this.#forgetful.add(node);
     this.#note(`${node.name}: rot in ${where}`);
   }
 

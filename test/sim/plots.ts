@@ -24,8 +24,8 @@ import { Host, Lane, type Scheduler } from "./scheduler.ts";
 export const PLOTS = ["usurp", "laggard", "depose", "outdate"] as const;
 export type Plot = (typeof PLOTS)[number];
 
-/** After this idle time a log has a proof of its last batch on the disk. */
-const PROVEN_AFTER_MS = 90;
+/** Twice the idle time after which a log writes the descriptor of its last batch. */
+const HURT_WITHIN_MS = 100;
 const ELECTED_WITHIN_MS = 1500;
 const CALL = { principal: { user: "root", groups: ["root"], isSuperuser: true } } as const;
 
@@ -299,24 +299,18 @@ export class Plots {
   }
 
   /**
-   * Damages the newest part of a log once a proof of it is on the disk. Then kills the process, so
-   * that it reads the log again.
+   * Damages the newest part of a log, which may not have its descriptor yet. Then kills the process,
+   * so that it reads the log again.
    */
   async #hurt(node: SimNode): Promise<void> {
-    const { scheduler, random } = this.#parts;
+    const { random } = this.#parts;
     const alone = new Set([node]);
     this.#cut(alone);
-    let pausedMs = -Infinity;
-    for (let tries = 0; tries < 20; tries++) {
-      await this.#sleep(20);
-      if (this.#parts.isOver() || !node.isRunning) break;
-      // The disk of a paused process is idle, too, but gets no proof.
-      if (node.process?.journalLane.isPaused === true) pausedMs = scheduler.nowMs;
-      if (scheduler.nowMs - Math.max(node.disk.busyUntilMs, pausedMs) < PROVEN_AFTER_MS) continue;
+    await this.#sleep(random.between(0, HURT_WITHIN_MS));
+    if (!this.#parts.isOver() && node.isRunning) {
       this.#parts.rotTail(node);
       const how = random.chance(0.6) ? "power" : "process";
       this.#parts.crash(node, how, random.between(5, 60));
-      break;
     }
     this.#heal(alone);
   }

@@ -46,8 +46,9 @@
  * 56 u64 first batch    64 u64 term of first index - 1   72 u64 group id   80 u32 CRC-32C of 0..80
  * ```
  * A descriptor proves that a batch is durable: it is written only after the batch's fdatasync has
- * returned. So a damaged batch with a descriptor was acknowledged. A damaged one at the end without
- * any proof was not (a torn tail). One batch may have two descriptors:
+ * returned. So a damaged batch with a descriptor may have been acknowledged. A damaged one at the
+ * end with neither a proof nor a copy (batch_copy.ts, in the rest of a slot's page) was not: it is
+ * a torn tail. One batch may have two descriptors:
  * ```
  *  0 u32 "RPWD"   4 u32 format version (2)   8 u64 incarnation   16 u64 sequence   24 u64 batch number
  * 32 u32 offset  36 u32 length  40 u32 chain  44 u32 0  48 u64 last index  56 u64 last term

@@ -6,20 +6,13 @@
  */
 import { join } from "node:path";
 import { RockpoolError } from "../../../base/common/errors.ts";
-import {
-  type JournalFile,
-  type JournalFileSystem,
-  type WritePart,
-  writeFully,
-} from "./file_system.ts";
+import { type JournalFile, type JournalFileSystem, writeFully } from "./file_system.ts";
 import {
   BATCH_HEAD_BYTES,
-  type BatchDescriptor,
   type BatchHead,
   type Crc32c,
   DESCRIPTORS_OFFSET,
   decodeIdentity,
-  encodeDescriptor,
   encodeIdentity,
   readBatchHeadAt,
   readRecord,
@@ -115,18 +108,10 @@ export async function writeIdentity(
 /**
  * @param slot a rising number. Slots are used in turn, so a torn write never destroys the only
  * descriptor
- * @param page zeros, or an earlier descriptor
  */
-export function descriptorPart(
-  identity: SegmentIdentity,
-  slot: number,
-  descriptor: BatchDescriptor,
-  crc32c: Crc32c,
-  page?: Uint8Array,
-): WritePart {
-  const slots = (identity.dataOffset - DESCRIPTORS_OFFSET) / WAL_PAGE_BYTES;
-  const positionBytes = DESCRIPTORS_OFFSET + (slot % slots) * WAL_PAGE_BYTES;
-  return { bytes: encodeDescriptor(descriptor, crc32c, page), positionBytes };
+export function slotOffset({ dataOffset }: SegmentIdentity, slot: number): number {
+  const slots = (dataOffset - DESCRIPTORS_OFFSET) / WAL_PAGE_BYTES;
+  return DESCRIPTORS_OFFSET + (slot % slots) * WAL_PAGE_BYTES;
 }
 
 /** The first valid copy of the identity; null when there is none. */

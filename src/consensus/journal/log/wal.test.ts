@@ -128,6 +128,7 @@ test("Wal never says that an entry is committed which a truncation under way wil
 async function withLastBatch(): Promise<{
   fileSystem: MemoryFileSystem;
   last: number;
+  withoutProof: Uint8Array;
   end: number;
 }> {
   const fileSystem = new MemoryFileSystem();
@@ -141,9 +142,9 @@ async function withLastBatch(): Promise<{
   await append(wal, [entry(4), entry(5, 1, "5".repeat(5000))]);
   await wal.abandon();
   const last = recovered(fileSystem).end?.lastBatchOffset ?? 0;
-  // Outside of its batch, the last write only changed the descriptor of the previous batch.
   assert.ok(before.subarray(last).every((byte) => byte === 0));
-  return { fileSystem, last, end: recovered(fileSystem).end?.offsetBytes ?? 0 };
+  const withoutProof = before.subarray(0, last);
+  return { fileSystem, last, withoutProof, end: recovered(fileSystem).end?.offsetBytes ?? 0 };
 }
 
 function recovered(fileSystem: JournalFileSystem) {
@@ -157,7 +158,8 @@ function firstSegment(fileSystem: MemoryFileSystem): Uint8Array {
 }
 
 test("Wal drops a tail that is torn at any byte, and goes on behind it", async () => {
-  const { fileSystem, last, end } = await withLastBatch();
+  const { fileSystem, last, withoutProof, end } = await withLastBatch();
+  firstSegment(fileSystem).set(withoutProof);
   let dropped = 0;
   for (let cut = last; cut < end; cut += cut < last + 300 ? 1 : 61) {
     const torn = fileSystem.clone();
@@ -176,6 +178,27 @@ test("Wal drops a tail that is torn at any byte, and goes on behind it", async (
     await again.wal.close();
   }
   assert.ok(dropped > 100, "torn tails are told");
+});
+
+test("an acknowledged batch that is damaged right after a power cut is restored or missed", async () => {
+  const NEVER = { after: () => ({ cancel() {} }), soon: setImmediate };
+  for (const sizeBytes of [1, 3796, 3797, 9000])
+    for (const isZeroed of [false, true]) {
+      const fileSystem = new MemoryFileSystem();
+      const entries = [entry(1), entry(2, 1, "2".repeat(sizeBytes))];
+      const { wal } = await open(fileSystem, { timers: NEVER });
+      for (const one of entries) await append(wal, [one], state(1));
+      const disk = fileSystem.clone();
+      await wal.abandon();
+      const { lastBatchOffset = 0, offsetBytes } = recovered(disk).end ?? {};
+      if (isZeroed) firstSegment(disk).fill(0, lastBatchOffset, offsetBytes);
+      else firstSegment(disk).fill(0xff, lastBatchOffset + 136, lastBatchOffset + 137);
+      const again = await open(disk, { canRepair: true });
+      const isCopied = sizeBytes <= 3796;
+      assert.deepEqual(all(again.wal), shown(isCopied ? entries : [entry(1)]));
+      assert.deepEqual(again.wal.promised(), isCopied ? null : { index: 2, term: 1 });
+      await again.wal.close();
+    }
 });
 
 test("Wal refuses damage in the middle, names the place, and changes nothing", async () => {

@@ -4,6 +4,8 @@
  * - One write is in flight at a time. Entries appended meanwhile make the next batch: one write,
  *   one fdatasync. No timer delays a batch.
  * - The descriptor of a batch is written with the next batch, or alone when the log falls idle.
+ * - A batch is acknowledged once a second page witnesses it: its copy (batch_copy.ts), or else its
+ *   descriptor, which is then written at once.
  * - A change of the commit index alone is written with the next batch or descriptor.
  * - Nothing is overwritten: a truncation is a record, and recovery follows it. The mark
  *   (wal_mark.ts) says where the log begins. Older segments are removed as a whole.
@@ -32,6 +34,7 @@ import type {
 } from "../../raft/messages.ts";
 import { BatchChain } from "./batch_chain.ts";
 import { ScriptBatchCodec } from "./batch_codec.ts";
+import { restoreNewestBatch } from "./batch_copy.ts";
 import type { ConfigEntries } from "./config_entries.ts";
 import { DescriptorWriter } from "./descriptor_writer.ts";
 import { type EntryIndex, placeOf, splitPlace } from "./entry_index.ts";
@@ -269,14 +272,18 @@ export class Wal implements RaftStorage {
   }
 
   async #run(): Promise<void> {
+    /** Of batches that wait for their descriptor, which any write brings. */
+    let held: Batch["callbacks"] = [];
     try {
-      while (!this.#queue.isEmpty && this.#state === "open") {
+      while ((!this.#queue.isEmpty || held.length > 0) && this.#state === "open") {
         const batch = this.#queue.take(this.#batchBytesMax());
-        const isWritten = batch.items.length > 0 || batch.mustWrite;
-        if (isWritten) await this.#writeBatch(batch);
+        if (batch.items.length > 0 || batch.mustWrite) await this.#writeBatch(batch);
+        else if (!this.#descriptor.isWitnessed) await this.#flushDescriptor();
         // After a failure or a close during the write, nobody is told that the data is durable.
         if (this.#state !== "open") return;
-        for (const done of batch.callbacks) done();
+        for (const done of held) done();
+        held = this.#descriptor.isWitnessed ? [] : batch.callbacks;
+        if (held.length === 0) for (const done of batch.callbacks) done();
       }
       if (this.#state === "open") this.#armIdle();
     } catch (error) {
@@ -330,9 +337,8 @@ export class Wal implements RaftStorage {
       if (this.#index.termOf(entry.index) === entry.term)
         this.#index.setPlace(entry.index, placeOf(sequence, begin + at));
     });
-    const descriptor = this.#descriptor.take(segment.identity, state);
-    const batchPart = { bytes, positionBytes: begin };
-    await this.#writeDurably(segment, descriptor === null ? [batchPart] : [descriptor, batchPart]);
+    const part = { bytes, positionBytes: begin };
+    await this.#writeDurably(segment, this.#descriptor.partsFor(segment.identity, state, part));
     this.#noteDurable(segment, bytes.length);
   }
 
@@ -603,6 +609,7 @@ export class Wal implements RaftStorage {
  * FAILED_PRECONDITION when a file belongs to another journal; and errors of the file system
  */
 export async function openWal(options: WalOptions): Promise<Wal> {
+  await restoreNewestBatch(options);
   const recovered = recoverWal(options);
   if (recovered.isShortened) await options.beforeShortening?.(recovered.mark.begin.index);
   const marks = await applyRecovery(options, recovered, options.onEvent);

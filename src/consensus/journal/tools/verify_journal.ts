@@ -6,12 +6,12 @@
 import { join } from "node:path";
 import type { LogIndex } from "../../../base/common/ids.ts";
 import type { Position } from "../../raft/messages.ts";
+import { isSoundSlot } from "../log/batch_copy.ts";
 import { type JournalFileSystem, nodeFileSystem } from "../log/file_system.ts";
 import {
   BATCH_HEAD_BYTES,
   type Crc32c,
   DESCRIPTORS_OFFSET,
-  decodeDescriptor,
   decodeIdentity,
   readBatchHeadAt,
   type SegmentIdentity,
@@ -138,11 +138,9 @@ class Verifier {
           remedy: SPARE_REMEDY,
         });
     for (let at = DESCRIPTORS_OFFSET; at < identity.dataOffset; at += WAL_PAGE_BYTES) {
-      const page = bytes.read(at, WAL_PAGE_BYTES);
-      const isBlank = page.every((byte) => byte === 0);
-      if (!isBlank && decodeDescriptor(page, crc32c) === null)
+      if (!isSoundSlot(bytes.read(at, WAL_PAGE_BYTES), identity.incarnation, crc32c))
         this.#say("spare", path, at, {
-          text: "a batch descriptor is damaged; the batch is not",
+          text: "the descriptor or the copy of a batch is damaged; the batch is not",
           remedy: SPARE_REMEDY,
         });
     }
