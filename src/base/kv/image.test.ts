@@ -437,11 +437,10 @@ test("lmdb: a row that does not match its checksum is DATA_LOSS, reported once, 
   // Free pages may contain copies of the row too.
   for (let from = content.indexOf(value); from > 0; from = content.indexOf(value, from))
     content[from + 100] = 0xef;
-  writeFileSync(path, content);
 
   const told: string[] = [];
-  const { store, discardReason } = openLmdb(at, { onDamage: (reason) => told.push(reason) });
-  assert.equal(discardReason, null);
+  const { store } = openLmdb(at, { onDamage: (reason) => told.push(reason) });
+  writeFileSync(path, content, { flag: "r+" });
   const isDamage = (error: unknown) =>
     isRockpoolError(error, "DATA_LOSS") && /does not match its checksum/.test(error.message);
   // No image is made of a damaged store, since the log would then be trimmed.

@@ -203,9 +203,12 @@ test("openLmdb() keeps committed rows, and discards them after a reboot without 
 
   const mark = join(at, "opened.json");
   const died = (bootId: string) =>
-    writeFileSync(mark, JSON.stringify({ bootId, isClean: false, schemaVersion: 0 }));
+    writeFileSync(
+      mark,
+      JSON.stringify({ bootId, mounting: "1", isClean: false, schemaVersion: 0 }),
+    );
   died("two"); // the process
-  const third = openLmdb(at, { bootIdPath });
+  const third = openLmdb(at, { bootIdPath, mounting: "1" });
   assert.equal(third.discardReason, null);
   assert.equal(third.store.get(bytes(1))?.length, 1);
   await third.store.close();

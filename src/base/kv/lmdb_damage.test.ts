@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { KeyValueReader } from "./kv.ts";
 import { openLmdb } from "./lmdb_kv.ts";
-import { readMark, writeMark, writeTrial } from "./lmdb_mark.ts";
+import { readMark, writeMark } from "./lmdb_mark.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-damage-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -40,9 +40,6 @@ test("lmdb: inconsistent pages count as damage", async () => {
     if (content.readUInt16LE(page * pageBytes + 18) === branchFlag)
       content.writeUInt16LE(26, page * pageBytes + 20);
   writeFileSync(file, content);
-  const damaged = openLmdb(at);
-  assert.throws(() => rowsOf(damaged.store), { status: "DATA_LOSS" });
-  await damaged.store.close();
   const next = openLmdb(at);
   assert.match(next.discardReason ?? "", /damage was found in it: MDB_PROBLEM/);
   await next.store.close();
@@ -59,8 +56,8 @@ test("lmdb: a row that is marked as a subtree counts as damage", async () => {
       const firstNode = head + headBytes + content.readUInt16LE(head + headBytes);
       content.writeUInt16LE(treeFlag, firstNode + 4);
     }
-  writeFileSync(file, content);
   const damaged = openLmdb(at);
+  writeFileSync(file, content, { flag: "r+" });
   assert.throws(() => rowsOf(damaged.store), { status: "DATA_LOSS", message: /MDB_BAD_TXN/ });
   await damaged.store.close();
   const next = openLmdb(at);
@@ -68,10 +65,8 @@ test("lmdb: a row that is marked as a subtree counts as damage", async () => {
   await next.store.close();
 });
 
-/** A store whose pages of rows claim one row less than they have. @returns its folder */
-async function storeWithHiddenRows(): Promise<string> {
-  const at = fresh("store");
-  const file = await bigStore(at);
+/** Lets the pages of rows claim one row less than they have. */
+function hideRows(file: string): void {
   const content = readFileSync(file);
   const leafFlag = 2;
   for (let head = 2 * 4096; head < content.length; head += 4096) {
@@ -80,13 +75,14 @@ async function storeWithHiddenRows(): Promise<string> {
     if (content.readUInt16LE(head + 18) === leafFlag && pointerBytes > 40)
       content.writeUInt16LE(pointerBytes - 2, head + 20);
   }
-  writeFileSync(file, content);
-  return at;
+  writeFileSync(file, content, { flag: "r+" });
 }
 
 test("lmdb: no image is made of a store whose pages hide rows", async () => {
-  const at = await storeWithHiddenRows();
+  const at = fresh("store");
+  const file = await bigStore(at);
   const { store } = openLmdb(at);
+  hideRows(file);
   assert.ok(rowsOf(store).length < 100_000);
   const image = join(at, "image");
   await assert.rejects(store.writeImage(image), {
@@ -100,15 +96,45 @@ test("lmdb: no image is made of a store whose pages hide rows", async () => {
   await next.store.close();
 });
 
-test("lmdb: the check after a crash finds hidden rows", async () => {
-  const at = await storeWithHiddenRows();
-  const mark = readMark(at);
-  assert.ok(mark !== null);
-  writeMark(at, { ...mark, isClean: false });
-  writeTrial(at, "used");
+test("lmdb: rows that were hidden while the store was closed are missed before it is used", async () => {
+  const at = fresh("store");
+  hideRows(await bigStore(at));
   const { store, discardReason } = openLmdb(at);
   assert.match(discardReason ?? "", /it shows \d+ of its 100000 rows/);
+  assert.deepEqual(rowsOf(store), []);
   await store.close();
+});
+
+test("lmdb: rows that are hidden while the store is open are missed without a checkpoint", async () => {
+  const at = fresh("store");
+  const file = await bigStore(at);
+  const { promise: damage, resolve: onDamage } = Promise.withResolvers<string>();
+  const { store } = openLmdb(at, { checkEveryMs: 1, onDamage });
+  hideRows(file);
+  const keepAlive = setInterval(() => {}, 1000);
+  assert.match(await damage, /it shows \d+ of its 100000 rows/);
+  clearInterval(keepAlive);
+  await store.close();
+});
+
+test("lmdb: a store that was not closed is kept only if its disk is known to have stayed mounted", async () => {
+  for (const [before, now, reason] of [
+    ["ext4 1", "ext4 1", /^kept$/],
+    ["ext4 1", "ext4 2", /was mounted again without/],
+    ["", "", /does not tell/],
+    ["ext4 1", "", /does not tell/],
+  ] as const) {
+    const at = fresh("store");
+    const bootIdPath = join(at, "boot_id");
+    writeFileSync(bootIdPath, "one");
+    await openLmdb(at, { bootIdPath, mounting: before }).store.close();
+    const mark = readMark(at);
+    assert.ok(mark !== null);
+    writeMark(at, { ...mark, isClean: false });
+    const { store, discardReason } = openLmdb(at, { bootIdPath, mounting: now });
+    assert.match(discardReason ?? "kept", reason);
+    await store.close();
+  }
 });
 
 test("lmdb: rows that are written during a check are no damage", async () => {

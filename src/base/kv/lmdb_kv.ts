@@ -12,7 +12,8 @@
  *     value, u32 CRC-32C (little-endian) of the key followed by the value
  *
  * and checked when it is read. A mismatch, or other damage (`lmdb_damage.ts`), is DATA_LOSS, and
- * makes the next start delete the store.
+ * makes the next start delete the store. A damaged page can also hide rows, so all rows are counted
+ * when the store is opened, and again and again while it is open.
  * @module
  */
 import {
@@ -73,6 +74,8 @@ const HEAD_BYTES = 128 * 1024;
  * the thread's time, and five seconds for a million files.
  */
 const CHECK_REST_MS = 1;
+/** Pause between two checks of an open store, whose pages may be read from the disk again. */
+const CHECK_EVERY_MS = 3_600_000;
 
 const REMEDY =
   "Start this master again: it then throws its metadata away and rebuilds it from its checkpoint and journal. Check the disk under alluxio.master.metastore.dir";
@@ -190,6 +193,7 @@ type Folder = {
   readonly mounting: string;
   readonly schemaVersion: number;
   readonly commitDelayMs: number;
+  readonly checkEveryMs: number;
   readonly disk: ImageDisk;
   readonly unlock: () => void;
   readonly onDamage: (reason: string) => void;
@@ -205,6 +209,7 @@ class LmdbKeyValueStore implements KeyValueStore {
   #commitTimer: NodeJS.Timeout | null = null;
   /** Whether the last delayed commit has failed, so that the next transaction must report that. */
   #isOverdue = false;
+  #checkTimer: NodeJS.Timeout | undefined;
   #isInside = false;
   #isOpen = true;
   #isProven = false;
@@ -221,6 +226,25 @@ class LmdbKeyValueStore implements KeyValueStore {
       put: (key, value) => this.#opened.writes.write(key, value),
       remove: (key) => this.#opened.writes.write(key, null),
     };
+    this.#checkLater();
+  }
+
+  #checkLater(): void {
+    this.#checkTimer = setTimeout(() => void this.#checkAgain(), this.#folder.checkEveryMs).unref();
+  }
+
+  async #checkAgain(): Promise<void> {
+    let snapshot: KeyValueSnapshot | undefined;
+    try {
+      snapshot = this.snapshot();
+      await snapshot.check(() => sleep(CHECK_REST_MS));
+    } catch (error) {
+      // Damage is reported where it is found. Else the store is closed, being replaced, or full.
+      if (!isRockpoolError(error)) throw error;
+    } finally {
+      snapshot?.close();
+    }
+    if (this.#checkTimer !== undefined) this.#checkLater();
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -347,6 +371,8 @@ class LmdbKeyValueStore implements KeyValueStore {
   }
 
   async close(): Promise<void> {
+    clearTimeout(this.#checkTimer);
+    this.#checkTimer = undefined;
     // The replacement reopens the store, even if it fails. Its caller gets the error.
     await Promise.allSettled([this.#replacing]);
     if (!this.#isOpen) return;
@@ -500,7 +526,10 @@ export type LmdbOptions = {
    * store.
    */
   readonly onDamage?: (reason: string) => void;
+  readonly checkEveryMs?: number;
   readonly bootIdPath?: string;
+  /** See `mountingOf`. */
+  readonly mounting?: string;
   readonly disk?: ImageDisk;
 };
 
@@ -514,8 +543,7 @@ export type OpenedLmdb = {
   /**
    * Must be called when this process has used the store for some time without problems. A damaged
    * page can make LMDB crash the process, which cannot be caught. If a process dies before this
-   * call, the next one first checks all rows; if that one dies too, the third one sets the store
-   * aside.
+   * call, and the next one while it checks all rows, the third one sets the store aside.
    */
   readonly proven: () => void;
 };
@@ -538,13 +566,19 @@ export function openLmdb(folder: string, options: LmdbOptions = {}): OpenedLmdb 
 }
 
 function openLocked(path: string, options: LmdbOptions, unlock: () => void): OpenedLmdb {
-  const { schemaVersion = 0, commitDelayMs = 0, bootIdPath } = options;
+  const {
+    schemaVersion = 0,
+    commitDelayMs = 0,
+    checkEveryMs = CHECK_EVERY_MS,
+    bootIdPath,
+  } = options;
   const folder: Folder = {
     path,
     bootId: bootId(bootIdPath),
-    mounting: mountingOf(path),
+    mounting: options.mounting ?? mountingOf(path),
     schemaVersion,
     commitDelayMs,
+    checkEveryMs,
     disk: options.disk ?? nodeImageDisk,
     unlock,
     onDamage: options.onDamage ?? (() => {}),
@@ -564,7 +598,7 @@ function openLocked(path: string, options: LmdbOptions, unlock: () => void): Ope
   // will not use it.
   const isSuspect = isThere && discardReason === null && hasTrial && mark?.isClean !== true;
   writeTrial(path, isSuspect ? "checked" : "used");
-  const checked = isSuspect ? openChecked(file) : { opened: openFile(file, false), flaw: null };
+  const checked = openChecked(file);
   if (isSuspect) writeTrial(path, "used");
   const store = new LmdbKeyValueStore(checked.opened, folder);
   return { store, discardReason: discardReason ?? checked.flaw, proven: () => store.proven() };

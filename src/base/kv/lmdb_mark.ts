@@ -4,8 +4,8 @@
  *
  * The store does not sync, so rows survive a crash of the process, but not of the machine. So a
  * file is invalid when it was not closed before the last reboot, or before its disk was mounted
- * again. It is also invalid when it is shorter than when it was closed, has rows of another
- * version, or was found to be damaged.
+ * again, which must be assumed where the system does not tell. It is also invalid when it is
+ * shorter than when it was closed, has rows of another version, or was found to be damaged.
  *
  * `opened.trial` contains the word `used` or `checked`. It exists while a damaged store could crash
  * the process (see `openLmdb`): for some time after the start, and while rows are read for an
@@ -141,8 +141,9 @@ function markFlaw(mark: Mark | null, sizeBytes: number, expected: Expected): str
   }
   if (expected.bootId === "" || mark.bootId !== expected.bootId)
     return "the machine ended without closing it";
-  const isKnown = mark.mounting !== "" && expected.mounting !== "";
-  return isKnown && mark.mounting !== expected.mounting
-    ? "its disk was mounted again without closing it"
-    : null;
+  if (mark.mounting === "" || expected.mounting === "")
+    return "it was not closed, and the system does not tell whether its disk was mounted again since";
+  return mark.mounting === expected.mounting
+    ? null
+    : "its disk was mounted again without closing it";
 }

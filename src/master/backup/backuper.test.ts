@@ -25,9 +25,8 @@ test("no backup is made of metadata in which a damaged key ends the rows early",
   // Free pages contain copies of the row, too.
   for (let at = content.indexOf(entry.key); at > 0; at = content.indexOf(entry.key, at))
     content[at] = 0xfe;
-  writeFileSync(join(folder, "store.mdb"), content);
-
   const { store, state } = new Replica(openLmdb(folder).store);
+  writeFileSync(join(folder, "store.mdb"), content, { flag: "r+" });
   await assert.rejects(backupOf(state, new MemoryFile()), { status: "DATA_LOSS" });
   await store.close();
 });

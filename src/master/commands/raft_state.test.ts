@@ -38,7 +38,6 @@ class Master {
   readonly journalFolder = mkdtempSync(join(root, "journal-"));
   readonly storeFolder = mkdtempSync(join(root, "store-"));
   readonly events: JournalEvent[] = [];
-  readonly damage: string[] = [];
   discardReason: string | null = null;
   #opened: {
     store: KeyValueStore;
@@ -68,7 +67,6 @@ class Master {
     const { address } = this;
     const { store, discardReason } = openLmdb(this.storeFolder, {
       schemaVersion: STORE_SCHEMA_VERSION,
-      onDamage: (reason) => this.damage.push(reason),
     });
     this.discardReason = discardReason;
     const state = createMasterState({ store, onBlocksRemoved: () => {} });
@@ -250,12 +248,6 @@ test("three masters become equal again after one loses its metadata and another 
   for (let from = file.indexOf(name); from > 0; from = file.indexOf(name, from + 1))
     file[from + 3] = (file[from + 3] ?? 0) ^ 0x01;
   writeFileSync(rotten.storeFile, file);
-  await cluster.start(rotten);
-  assert.equal(rotten.discardReason, null, "nothing tells before they are read");
-  // A checkpoint reads all rows, so that it never contains corrupt ones.
-  await assert.rejects(rotten.journal.checkpoint(), /does not match its checksum/);
-  assert.equal(rotten.damage.length, 1);
-  await rotten.stop();
   await cluster.start(rotten);
   assert.match(rotten.discardReason ?? "", /damage was found in it/);
   await cluster.createFiles(20);
