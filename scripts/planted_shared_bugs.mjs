@@ -84,9 +84,9 @@ export const PLANTED_BUGS = [
     replace: "void windows;",
   },
   {
-    name: "leaseNotChecked",
+    name: "readNotConfirmed",
     file: core,
-    find: "else if (!areReadsStrict && elector.isChosenFor(0))",
+    find: "else if (isConfirmed === true)",
     replace: "else if (!areReadsStrict)",
   },
   {

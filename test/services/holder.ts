@@ -18,7 +18,7 @@ function look(): void {
   const nowMs = performance.now();
   wasStopped ||= nowMs - turnMs > sessionTimeoutMs / 2;
   turnMs = nowMs;
-  if (wasStopped && keeper.isAliveFor(0)) aliveAfterStop += 1;
+  if (wasStopped && keeper.state !== "expired") aliveAfterStop += 1;
   if (wasStopped && keeper.state !== "connected" && keeper.state !== "connecting") {
     process.send?.({ aliveAfterStop, expired: keeper.state === "expired" });
     return;

@@ -15,7 +15,7 @@ import {
   LeaderElection,
   type LeaderElectionOptions,
 } from "../../src/consensus/zookeeper/leader_election.ts";
-import { readMasters } from "../../src/consensus/zookeeper/masters.ts";
+import { readContestants, readMasters } from "../../src/consensus/zookeeper/masters.ts";
 import { isZooKeeperError } from "../../src/consensus/zookeeper/protocol.ts";
 import { ZooKeeper } from "../../src/consensus/zookeeper/zookeeper.ts";
 import { CutLine } from "./cut_line.ts";
@@ -71,7 +71,7 @@ class Master {
   }
 
   get leads(): boolean {
-    return this.election.isChosenFor(0);
+    return this.told.at(-1) === "chosen";
   }
 
   get seen(): readonly string[] {
@@ -127,8 +127,7 @@ describe("election on one ZooKeeper server", { skip }, () => {
     );
     const { names } = await keeper.getChildren(electionPath);
     for (const name of names) assert.match(name, /^_c_[0-9a-f-]{36}-lock-\d{10}$/);
-    assert.ok(a.election.isChosenFor(SESSION_MS / 3));
-    assert.ok(!a.election.isChosenFor(SESSION_MS), "not for longer than its session lives");
+    assert.deepEqual([await a.election.confirm(), await b.election.confirm()], [true, false]);
   });
 
   test("S1-5: the leader's address is told when it serves, and goes with it", async (t) => {
@@ -404,6 +403,18 @@ describe("election on one ZooKeeper server", { skip }, () => {
     }
   });
 
+  test("a leader whose node is gone is not confirmed, although its clocks saw no time pass", async (t) => {
+    const { add, electionPath } = scene(t);
+    const clock = { wallMs: () => 0, monotonicMs: () => 0 };
+    const a = await add("a:1", { world: { ...nodeWorld(), clock } });
+    await until("it is chosen", () => a.leads);
+    await add("b:1");
+    assert.equal(await a.election.confirm(), true);
+    const [first] = await readContestants(keeper, electionPath);
+    await keeper.delete(`${electionPath}/${first?.name}`);
+    assert.equal(await a.election.confirm(), false);
+  });
+
   test("a machine that was suspended knows by its wall clock that its session is over", async (t) => {
     const { add } = scene(t);
     const real = nodeWorld();
@@ -415,7 +426,7 @@ describe("election on one ZooKeeper server", { skip }, () => {
     const a = await add("a:1", { world });
     await until("it is chosen", () => a.leads);
     sleptMs = SESSION_MS;
-    assert.ok(!a.election.isChosenFor(0));
+    assert.equal(await a.election.confirm(), false);
     await until("it is deposed", () => a.told.length > 1);
     assert.match(a.told[1] ?? "", /^deposed: its ZooKeeper session ended/);
     await until("it stands again", () => a.leads);

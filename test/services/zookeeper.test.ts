@@ -308,13 +308,12 @@ describe("the ZooKeeper client with an ensemble", { skip }, () => {
       const client = new Client(servers.connectString);
       const lost: WatchEvent[] = [];
       await insist(() => client.keeper.exists("/ephemeral", (event) => lost.push(event)));
-      assert.ok(client.keeper.isAliveFor(0));
+      assert.equal(client.keeper.state, "connected");
       for (const number of servers.numbers) servers.signal(number, "SIGSTOP");
       const pending = client.keeper.create("/ephemeral/p-", empty, { isSequential: true });
       const outcome = assert.rejects(pending, codeIs("CONNECTIONLOSS", "SESSIONEXPIRED"));
       await until("it has expired", () => client.keeper.state === "expired");
       await outcome;
-      assert.ok(!client.keeper.isAliveFor(0));
       assert.deepEqual(lost, [{ kind: "lost", path: "/ephemeral" }]);
       for (const number of servers.numbers) servers.signal(number, "SIGCONT");
       await servers.untilAllServe();

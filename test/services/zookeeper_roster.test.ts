@@ -21,7 +21,7 @@ if (why !== null && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1")
   throw new Error(`These tests need a JDK and Maven: ${why}`);
 
 const GROUP = "00000000000000aa";
-const until = async (holds: () => boolean) =>
+const until = async (holds: () => boolean | Promise<boolean>) =>
   assert.ok(await poll(holds, { everyMs: 5, timeoutMs: 30_000 }), String(holds));
 const seen = (election: LeaderElection) =>
   election
@@ -105,11 +105,11 @@ describe("the roster of masters", { skip: why === null ? false : `NOT RUN: ${why
     await until(() => seen(d) === "a:1 starting,b:1 starting,c:1 starting,d:1 starting");
     one.cut();
     await a.close();
-    await until(() => c.isChosenFor(0));
+    await until(() => c.confirm());
     assert.deepEqual(c.lost(), ["b:1"]);
     two.cut();
-    await until(() => d.isChosenFor(0));
-    assert.equal(c.isChosenFor(0), false);
+    await until(() => d.confirm());
+    assert.equal(await c.confirm(), false);
   });
 
   test("entries of the first format are read, unless they are of another journal", async (t) => {
@@ -120,7 +120,7 @@ describe("the roster of masters", { skip: why === null ? false : `NOT RUN: ${why
     for (const [address, text] of Object.entries(entries))
       await keeper.create(`${chroot}/election-members/${address}`, Buffer.from(text));
     const a = await add("a:1");
-    await until(() => a.isChosenFor(0));
+    await until(() => a.confirm());
     assert.deepEqual(a.lost(), ["x:1"]);
   });
 
@@ -130,7 +130,7 @@ describe("the roster of masters", { skip: why === null ? false : `NOT RUN: ${why
     const acl = [{ permissions: 1, scheme: "world", id: "anyone" }];
     await keeper.create(`${chroot}/election-members`, new Uint8Array(), { acl });
     const a = await add("a:1");
-    await until(() => a.isChosenFor(0));
+    await until(() => a.confirm());
     assert.equal(seen(a), "a:1 null");
   });
 
@@ -140,12 +140,12 @@ describe("the roster of masters", { skip: why === null ? false : `NOT RUN: ${why
     const clock = { ...real.clock, wallMs: () => real.clock.wallMs() + skippedMs };
     const a = await add("a:1", { world: { ...real, clock } });
     const b = await add("b:1");
-    await until(() => a.isChosenFor(0));
+    await until(() => a.confirm());
     await a.announce();
     // The servers keep the session for another minute, as after their own outage.
     skippedMs = 61_000;
-    await until(() => b.isChosenFor(0));
+    await until(() => b.confirm());
     await until(() => seen(b) === "b:1 starting,a:1 starting");
-    assert.equal(a.isChosenFor(0), false);
+    assert.equal(await a.confirm(), false);
   });
 });

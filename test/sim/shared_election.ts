@@ -4,9 +4,8 @@
  * may already be chosen. Notifications arrive late. The session of a dead master lasts until it
  * expires, and an outage of the servers renews all sessions.
  *
- * One guarantee holds: `isChosenFor` is never true once another master can be chosen. The session's
- * time counts from the sending of the last answered ping, by clocks of which at least one runs. (An
- * election can also be made to lie, for journals that trust no clock.)
+ * One guarantee holds: `confirm` is true only if the session was alive after the call. (An election
+ * can also be made to lie, for journals that ask the store for each read.)
  * @module
  */
 import { RockpoolError } from "../../src/base/common/errors.ts";
@@ -22,8 +21,6 @@ import type { Lane, Scheduler } from "./scheduler.ts";
 
 const RECONNECT_MS = 100;
 const PINGS_IN_SESSION = 4;
-/** Share of a session's time on which a master relies, since its clock may be too slow. */
-const TRUSTED_SHARE = 0.7;
 const DELAY_MAX_MS = 30;
 const ACCEPT_MS = 500;
 
@@ -287,9 +284,16 @@ export class VirtualElector implements Elector {
     if (!this.#isClosed) this.#listener?.onCandidates();
   }
 
-  isChosenFor(marginMs: number): boolean {
-    const trustedMs = TRUSTED_SHARE * this.#election.timeoutMs;
-    return this.#isChosen && this.#session !== null && this.#elapsedMs() + marginMs < trustedMs;
+  confirm(): Promise<boolean> {
+    const [session, election] = [this.#session, this.#election];
+    if (!this.#isChosen || session === null || election.isAway) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      election.ask(this.lane, "confirm", () => {
+        const { isAlive } = session;
+        this.#later(election.delayMs(), "confirmed", () => resolve(isAlive));
+      });
+      this.#later(election.timeoutMs / 2, "unconfirmed", () => resolve(false));
+    });
   }
 
   async announce(): Promise<void> {

@@ -248,7 +248,10 @@ export class SharedNemesis {
 
   #wake(node: SimNode): void {
     if (node.suspendedAtMs === null) return;
-    node.suspendedMs += this.#parts.scheduler.nowMs - node.suspendedAtMs;
+    const sleptMs = this.#parts.scheduler.nowMs - node.suspendedAtMs;
+    node.suspendedMs += sleptMs;
+    // The wall clock of a paused virtual machine stands still, too.
+    if (this.#parts.random.chance(0.5)) node.wallOffsetMs -= sleptMs;
     node.suspendedAtMs = null;
   }
 

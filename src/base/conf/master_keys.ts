@@ -88,7 +88,7 @@ export const MasterKeys = {
   }),
   strictReads: keySpec("rockpool.master.journal.strict.reads", BOOLEAN, "false", {
     scope: "MASTER",
-    doc: "With a journal on a shared store: every read asks the store whether another master leads, so that no clock is trusted",
+    doc: "With a journal on a shared store: reads ask that store whether another master leads, instead of ZooKeeper",
   }),
   journalAddresses: unsetKeySpec(`${JOURNAL}.addresses`, ADDRESSES, {
     scope: "ALL",

@@ -26,7 +26,7 @@ export class AloneElector implements Elector {
     this.#timers.soon(() => this.#listener?.onChosen());
   }
 
-  isChosenFor(): boolean {
+  async confirm(): Promise<boolean> {
     return true;
   }
 

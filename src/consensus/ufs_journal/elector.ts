@@ -43,10 +43,10 @@ export interface Elector {
    */
   start(listener: ElectorListener): Promise<void>;
   /**
-   * True when this master is chosen and, by its own clock, no other one can be for `marginMs`.
-   * Cheap: call it right before each action.
+   * Whether this master was still the chosen one at some time after the call. It relies on no
+   * clock, since a paused machine's clocks stand still. False in doubt; never rejects.
    */
-  isChosenFor(marginMs: number): boolean;
+  confirm(): Promise<boolean>;
   /** Tells clients that the chosen master now serves. */
   announce(): Promise<void>;
   /** Lets another candidate be chosen, if there is one, and stands again after it. */

@@ -47,6 +47,7 @@ class TestElector implements Elector {
   listener: ElectorListener | null = null;
   isChosen = false;
   isSure = true;
+  isSilent = false;
   announceCount = 0;
   readiness: Readiness | null = null;
 
@@ -79,7 +80,8 @@ class TestElector implements Elector {
     this.election.tell();
   }
 
-  isChosenFor(): boolean {
+  async confirm(): Promise<boolean> {
+    if (this.isSilent) await new Promise(() => {});
     return this.isChosen && this.isSure;
   }
 
@@ -429,13 +431,16 @@ test("an append of which nothing is known is answered once, whether it had its e
   assert.ok(one.count("storeTrouble") >= 1 && one.count("storeWorksAgain") >= 1);
 });
 
-test("a read is answered by the clock while that is sure, else by the store; never by one who was deposed", async () => {
+test("a read is confirmed by the elector if that answers, else by the store; never by one who was deposed", async () => {
   for (const areReadsStrict of [false, true]) {
     const [one, two] = await new Cluster().pair(areReadsStrict);
     await one.propose("a");
     await one.journal.readBarrier();
     one.elector.isSure = false;
     await one.journal.readBarrier();
+    one.elector.isSilent = true;
+    await one.journal.readBarrier();
+    one.elector.isSilent = false;
     two.elector.choose();
     await until(() => two.journal.isServing());
     await two.propose("b");

@@ -7,7 +7,7 @@
  * ufs_log.ts explains why this is safe. In addition:
  * - An append with an unknown result (a time-out) is looked up and tried again as the same object.
  * - A master whose append collides stops leading at once, whatever ZooKeeper says.
- * - Reads are answered while this master is chosen by its own clock. In doubt it asks the store for
+ * - Reads are answered once the elector has confirmed this master. In doubt it asks the store for
  *   the next object, since no other master can lead without making it.
  * - A chosen master that cannot lead soon yields to one that can (readiness.ts).
  * - The loop reports every failure of the store, and tries again.
@@ -54,6 +54,8 @@ const THOROUGH_MS_MIN = 1000;
 const THOROUGH_MS_MAX = 10_000;
 /** A leader that could not use the store for this long resigns, if there is another candidate. */
 const STEP_ASIDE_MS = 10_000;
+/** How long a read waits for the elector before the store is asked. */
+const CONFIRM_MS = 200;
 /** How long a close waits for running calls to the store. */
 const CLOSE_MS = 2000;
 
@@ -120,7 +122,7 @@ export class SharedJournalLoop {
         this.#propose(message);
         break;
       case "read":
-        this.#read(message.context, message.term);
+        void this.#read(message.context, message.term); // it never rejects
         break;
       case "transfer":
         this.#transfer(message.requestId, message.to);
@@ -446,7 +448,9 @@ export class SharedJournalLoop {
     while (isWanted()) {
       if (await this.#follow()) continue;
       await this.#lineage.requireUnforked(this.#end);
-      if (!elector.isChosenFor(0)) {
+      // Whoever is chosen later makes its fence after this one, or collides with it. So its reads
+      // need not look for a fence of this master.
+      if (!(await elector.confirm()) || !isWanted()) {
         await this.#news.wait(this.#options.tailMs);
         continue;
       }
@@ -577,10 +581,11 @@ export class SharedJournalLoop {
 
   // — reads —
 
-  #read(context: number, term: number): void {
-    const { elector, areReadsStrict } = this.#options;
+  async #read(context: number, term: number): Promise<void> {
+    const { elector, areReadsStrict, world } = this.#options;
+    const isConfirmed = !areReadsStrict && (await orTimeout(elector.confirm(), CONFIRM_MS, world));
     if (this.#leadership?.epoch !== term) this.#post({ kind: "readsAborted", contexts: [context] });
-    else if (!areReadsStrict && elector.isChosenFor(0))
+    else if (isConfirmed === true)
       this.#post({ kind: "readReady", context, index: this.#end.index });
     else {
       this.#reads.push(context);

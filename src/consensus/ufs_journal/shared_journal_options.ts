@@ -18,7 +18,7 @@ export type SharedJournalOptions = {
   readonly address: string;
   /** How long a standby that has read everything waits before it looks again. */
   readonly tailMs: number;
-  /** Whether each read asks the store, so that no clock is trusted. */
+  /** Whether each read asks the store, and never the elector. */
   readonly areReadsStrict: boolean;
   /** Throws while the whole journal is gone, which reads cannot tell from its end. */
   readonly requirePresent?: () => void;

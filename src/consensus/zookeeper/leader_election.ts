@@ -112,12 +112,6 @@ const ANNOUNCE_PAUSE_MIN_MS = 20;
 const ANNOUNCE_PAUSE_MAX_MS = 500;
 /** Errors that come from broken connections, and from nodes that appear and disappear. */
 const PASSING: readonly ErrorCode[] = ["CONNECTIONLOSS", "NONODE", "NODEEXISTS"];
-/**
- * Share of the session's timeout that is not relied on. A dying server may have answered a ping
- * without telling the others. They learn of each session at least twice per tick, and a tick is at
- * most half of the shortest session.
- */
-const UNSURE_SHARE = 1 / 4;
 
 export class LeaderElection implements Elector {
   readonly #options: LeaderElectionOptions;
@@ -177,11 +171,22 @@ export class LeaderElection implements Elector {
     }
   }
 
-  isChosenFor(marginMs: number): boolean {
+  /**
+   * Checks the node in a transaction, which needs a quorum. A read, even after `sync`, may be
+   * answered by a server that was paused together with this master.
+   */
+  async confirm(): Promise<boolean> {
     const candidacy = this.#candidacy;
-    if (candidacy === null || !candidacy.isChosen) return false;
-    const { keeper } = candidacy;
-    return keeper.isAliveFor(marginMs + keeper.sessionTimeoutMs * UNSURE_SHARE);
+    if (candidacy?.isChosen !== true || candidacy.keeper.state !== "connected") return false;
+    const { keeper, node } = candidacy;
+    const path = `${this.#options.electionPath}/${node}`;
+    try {
+      await keeper.multi([{ kind: "check", path, version: ANY_VERSION }]);
+      return true;
+    } catch (error) {
+      if (isZooKeeperError(error)) return false;
+      throw error;
+    }
   }
 
   candidates(): readonly Candidate[] {
@@ -536,7 +541,7 @@ export class LeaderElection implements Elector {
   }
 
   /**
-   * Calls the listener later, in order. Never directly, because a call such as `isChosenFor` may
+   * Calls the listener later, in order. Never directly, because a call such as `confirm` may
    * have discovered the end of the session.
    */
   #call(tell: (listener: ElectorListener) => void): void {

@@ -6,9 +6,8 @@
  *   has received every request that it answered. So the session lives at least until `timeoutMs`
  *   after the last request (or ping) that was **sent** and later answered. After that moment it
  *   counts as expired here, whatever sockets or servers say later. A process that was paused checks
- *   its own clock before it reads what has arrived. {@link Session.isAliveFor} answers this
- *   question for others. The monotonic clock stands still while a machine is suspended, so if the
- *   wall clock is ahead of it, the wall clock counts.
+ *   its own clock before it reads what has arrived. The monotonic clock stands still while a
+ *   machine is suspended, so if the wall clock is ahead of it, the wall clock counts.
  * - *Liveness*: if a server is silent for 2/3 of the timeout, the next one is tried. Connecting and
  *   the handshake have a time limit, too. So has a request: a server that was stopped for a while
  *   may answer pings again, but never what it was asked before.
@@ -133,17 +132,6 @@ export class Session {
   /** The timeout that the servers granted. */
   get timeoutMs(): number {
     return this.#handshake.timeoutMs;
-  }
-
-  /**
-   * True when no server can end the session within the next `marginMs`. Also works without a
-   * connection.
-   */
-  isAliveFor(marginMs: number): boolean {
-    this.#expireIfLate();
-    const answered = this.#answeredSend;
-    if (answered === null || this.#isOver()) return false;
-    return this.#agoMs(answered) + marginMs < this.#handshake.timeoutMs;
   }
 
   /** @returns the answer's record @throws ZooKeeperError */

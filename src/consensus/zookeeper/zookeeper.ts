@@ -88,14 +88,6 @@ export class ZooKeeper {
     return this.#session.timeoutMs;
   }
 
-  /**
-   * True when the session cannot end within the next `marginMs`. Call it right before each action
-   * that depends on its ephemeral nodes.
-   */
-  isAliveFor(marginMs: number): boolean {
-    return this.#session.isAliveFor(marginMs);
-  }
-
   /** @returns the path, including the number of a sequential node */
   async create(path: string, data: Uint8Array, mode: CreateMode = {}): Promise<string> {
     requirePath(mode.isSequential === true ? `${path}0` : path);
