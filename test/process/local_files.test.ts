@@ -113,17 +113,16 @@ describe("the shell and local files", () => {
   });
 
   test("a target with percent escapes replaces no file in doubt", async () => {
-    const kept = ["r A", "s%20A", "b%41/f", "bA/f"];
-    const folder = folderWith("targets", ...kept, "ts=10%3A00/f", "my dir/f");
+    const kept = ["r A", "s%20A", "b%41/f", "bA/f", "my dir/f"];
+    const folder = folderWith("targets", ...kept, "ts=10%3A00/f");
     await fs("copyFromLocal", join(folderWith("new", "new"), "new"), "/new");
-    for (const name of ["s%20A", "b%41/f"])
+    for (const name of ["s%20A", "b%41/f", "r%20A", "my%20dir/f"])
       await refused(/may mean/, "cp", "/new", `file://${folder}/${name}`);
     for (const name of kept) assert.equal(readFileSync(join(folder, name), "utf8"), name);
     for (const [written, meant] of [
       ["ts=10%3A00/f", "ts=10%3A00/f"],
-      ["my%20dir/f", "my dir/f"],
+      ["my%20dir/g", "my dir/g"],
       ["n%20A", "n A"],
-      ["r%20A", "r A"],
     ] as const) {
       const { stderr } = await fs("cp", "/new", `file://${folder}/${written}`);
       assert.equal(readFileSync(join(folder, meant), "utf8"), "new");

@@ -184,3 +184,18 @@ test("writeLocal() adds to an open file that a link leads to, also of another pr
   writeSync(fd, "after");
   assert.equal(readFileSync(log, "utf8"), "before 0 1 2 after");
 });
+
+test("writeLocal() does not replace a file that its user may not write", (t) => {
+  const shared = mkdtempSync(join(tmpdir(), "rockpool-read-only-"));
+  t.after(() => rmSync(shared, { recursive: true }));
+  chmodSync(shared, 0o777);
+  const path = join(shared, "file");
+  writeFileSync(path, "old", { mode: 0o444 });
+  // Root may write any file.
+  const program = `const { writeLocal } = await import("./src/tools/shell/core/local_files.ts");
+    if (process.getuid() === 0) process.setuid(65534);
+    await writeLocal(process.argv[1], null, async () => {}).catch(({ code }) => console.log(code));`;
+  const said = execFileSync(process.execPath, ["--input-type=module", "-e", program, path]);
+  assert.equal(said.toString(), "EACCES\n");
+  assert.equal(readFileSync(path, "utf8"), "old");
+});

@@ -7,7 +7,17 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createReadStream, createWriteStream, type Stats } from "node:fs";
-import { chmod, chown, lstat, readdir, realpath, rm, stat } from "node:fs/promises";
+import {
+  access,
+  chmod,
+  chown,
+  constants,
+  lstat,
+  readdir,
+  realpath,
+  rm,
+  stat,
+} from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { Readable, type Writable } from "node:stream";
 import { codeOf, RockpoolError } from "../../../base/common/errors.ts";
@@ -147,6 +157,7 @@ export async function writeLocal(
       "Remove the link, or name another path",
     );
   const target = replaced === null ? path : await realpath(path);
+  if (replaced !== null) await access(target, constants.W_OK); // a rename would not ask
   const temporary = join(dirname(target), `.${randomUUID()}.copy`);
   const wanted = mode ?? (replaced === null ? null : replaced.mode & 0o7777);
   const sink = createWriteStream(temporary, {

@@ -58,14 +58,15 @@ export async function sourceMeant(console: Console, written: string): Promise<st
 /**
  * The reading of a target's path. Its first name with an escape decides: it stays as it is written
  * if that is a folder.
- * @throws RockpoolError INVALID_ARGUMENT when both readings of that name exist, or a file has it
- * as it is written
+ * @throws RockpoolError INVALID_ARGUMENT when both readings of that name exist, or either reading
+ * is a file, which the copy would replace
  */
 export async function targetMeant(console: Console, written: string): Promise<string> {
   if (decoded(written) === written) return written;
   const start = /^[^%]*[^/]*/.exec(written)?.[0] ?? written;
   const [asWritten, asDecoded] = await Promise.all([lookAt(start), lookAt(decoded(start))]);
-  if (asWritten === null) return announced(console, written);
-  if (asDecoded !== null || !asWritten.isDirectory) throw ambiguous(written);
-  return written;
+  if (asWritten?.isDirectory === true && asDecoded === null) return written;
+  const replacesFile = (await lookAt(decoded(written)))?.isDirectory === false;
+  if (asWritten !== null || replacesFile) throw ambiguous(written);
+  return announced(console, written);
 }
