@@ -93,4 +93,24 @@ test("Java writers under leases", { skip: java.kind === "missing" }, async (t) =
         assert.equal(stored(path), undefined);
         await cluster.until("no upload is left", () => s3.unfinishedCount === 0);
       });
+
+  await t.test(
+    "the second of two open streams of one process fails, and can be repeated",
+    async () => {
+      const open = (name: string, length: number) =>
+        ask(`open ${name} /twice ASYNC_THROUGH ${length}`);
+      assert.equal(await open("a", 0), "ok");
+      assert.match(await open("b", 5), /another stream open/);
+      await run("close a");
+
+      for (const name of ["c", "d"]) assert.equal(await open(name, 3 << 20), "ok");
+      assert.match(await ask("close d"), /another stream open/);
+      assert.notEqual(await ask("close c"), "ok");
+      assert.equal(await read("/twice"), "");
+
+      assert.equal(await open("e", 5), "ok");
+      await run("close e");
+      assert.equal(await read("/twice"), "eeeee");
+    },
+  );
 });

@@ -102,6 +102,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     GetGrantKey: { user: "nobody" },
     GetOverwritten: { fileId },
     GetReceipt: { fileId },
+    HasBlock: { blockId: 1n },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
     Prefetch: { blocks: [{ blockId, ufs: {} }] },

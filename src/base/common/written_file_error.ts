@@ -34,6 +34,15 @@ export function ambiguousWriter(path: string): RockpoolError {
   );
 }
 
+/** The error for a process whose streams the masters could not tell apart. */
+export function secondStream(path: string): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `This program has another stream open to ${path}, and Alluxio's client can mix the two`,
+    "Close the first stream and write the file again, or write to another path",
+  );
+}
+
 export function notStaged(ufsPath: string, lengthBytes: number): RockpoolError {
   return new RockpoolError(
     "FAILED_PRECONDITION",

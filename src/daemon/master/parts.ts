@@ -173,13 +173,8 @@ function createNamespace(
       blocksRemoved: (blockIds) => late.blocks?.blocksRemoved(blockIds),
     },
     workers: { control, health, workers: () => late.blocks?.workers() ?? [] },
-    findReceipt(fileId) {
-      const workers = late.blocks?.workers().filter(({ isLive }) => isLive) ?? [];
-      return control.findReceipt(
-        workers.map(({ address }) => address),
-        fileId,
-      );
-    },
+    findReceipt: (fileId) => control.findReceipt(liveWorkers(late), fileId),
+    findBlock: (blockId) => control.findBlock(liveWorkers(late), blockId),
     world,
     options: {
       rootUfsUri: rootUnderStore(configuration),
@@ -379,4 +374,8 @@ function createBackups(
   const ids = () => state.view.ids();
   const backups = new MasterBackups({ context, host, stores, backuper, clusterId, ids, isServing });
   return { restore, backups, isServing };
+}
+
+function liveWorkers({ blocks }: LateParts) {
+  return (blocks?.workers() ?? []).filter(({ isLive }) => isLive).map(({ address }) => address);
 }

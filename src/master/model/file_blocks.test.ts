@@ -456,3 +456,13 @@ test("no block gets wrong content after random losses and delays", async () => {
     { numRuns: 300 },
   );
 });
+
+test("a streamed file does not keep blocks among which another stream may have written", () => {
+  const writer = new Writer();
+  writer.replica.run({ kind: "adoptRules", rules: 17 });
+  writer.commit(writer.newBlock(), 99, 100);
+  writer.commit(writer.newBlock(), 0, 100);
+  const { id } = writer.file();
+  assert.equal(writer.complete({ ufsLengthBytes: 100, isAsyncPersist: false }), "ok");
+  assert.notEqual(writer.file().id, id);
+});

@@ -124,7 +124,8 @@ type Circumstances = {
  * ahead of the content, even when the lengths match.
  *
  * Alluxio's client leaves out the bytes for which it got no first number, and begins that block
- * with later ones. Only blocks that add up to the whole file show that it has not.
+ * with later ones. Only blocks that add up to the whole file show that it has not. Such a stream
+ * may also take numbers of the next file that its process opens at that path, which then has too many.
  */
 export function completionInUfs(
   file: FileInode,
@@ -145,7 +146,9 @@ export function completionInUfs(
   let sound = 0;
   while (sound < handedOut && isSound(sound)) sound++;
   const mayBeShifted = rules >= SINCE.gapsInBlocks && !isFromStart;
-  if (mayBeShifted && sound > 0 && sound < blockCount) return { ...known, keepsId: false };
+  const hasSurplus = rules >= SINCE.surplusBlocks && file.blockCount > blockCount;
+  if (mayBeShifted && sound > 0 && (sound < blockCount || hasSurplus))
+    return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For
   // numbers after it, this cannot be known.
   const isFirstMissing = sound < handedOut && committed(sound) === null;

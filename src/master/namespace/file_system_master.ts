@@ -44,6 +44,7 @@ import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
 import { LazyLeases } from "../leader/writes/lazy_leases.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
+import { type FindBlock, RivalStreams } from "../leader/writes/rival_streams.ts";
 import type { Workers } from "../leader/writes/uploaders.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
@@ -109,6 +110,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
 type Given = "journal" | "state" | "openUfs" | "blocks" | "world" | "onEvent";
 export type FileSystemMasterParts = Pick<LeaderParts, Given> & {
   readonly findReceipt?: FindReceipt;
+  readonly findBlock?: FindBlock | undefined;
   readonly workers: Workers;
   readonly options: Omit<FileSystemMasterOptions, keyof typeof FILE_SYSTEM_MASTER_DEFAULTS> &
     Partial<FileSystemMasterOptions>;
@@ -137,7 +139,7 @@ export type NamespaceServices = {
 
 /** Builds the parts of a leader in layers, each of which gets those below it. */
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
-  const { journal, state, openUfs, world, findReceipt } = given;
+  const { journal, state, openUfs, world, findReceipt, findBlock } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
   const { loadedBlockSizeBytes: blockSizeBytes, umask, localHost } = options;
   const leader: LeaderParts = {
@@ -152,6 +154,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const reclaimer = new Reclaimer(leader);
   const leases = new LeaseKeeper(leader);
   const lazy = new LazyLeases({ ...leader, leases });
+  const rivals = new RivalStreams({ ...leader, leases, findBlock });
   const sessions = new Sessions(leader);
   const waits = new PersistWaits(leader);
   const staging = new StagingDirectories(leader, options);
@@ -196,7 +199,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   };
   const fileSystem = fileSystemOf(
     calls,
-    new FileWrites({ ...calls, leases, lazy, uploads, findReceipt }),
+    new FileWrites({ ...calls, leases, lazy, uploads, rivals, findReceipt }),
     new DirectoryLeases({
       ...calls,
       sessions,
@@ -224,6 +227,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     blockNamespace: new JournaledBlocks({
       ...leader,
       lazy,
+      rivals,
       noteNewest: (blockId) => forgotten.note(blockId),
       uploadedLength: (blockId) => uploads.lastBlockLength(blockId),
       mayBeOpen: (blockId) => sessions.mayBeOpen(blockId),

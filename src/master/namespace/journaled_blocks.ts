@@ -9,12 +9,14 @@ import { checkCommitBlock } from "../commands/create.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { SYSTEM } from "../leader/proposer.ts";
 import type { LazyLeases } from "../leader/writes/lazy_leases.ts";
+import type { RivalStreams } from "../leader/writes/rival_streams.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { heldBlock, holdsBlock, successorOf } from "../model/edits/revisions.ts";
 import { type FileInode, isSetAside } from "../model/inode.ts";
 
 export type JournaledBlocksParts = LeaderParts & {
   readonly lazy: Pick<LazyLeases, "get">;
+  readonly rivals: Pick<RivalStreams, "beforeRefusal">;
   readonly noteNewest: (blockId: BlockId) => void;
   readonly mayBeOpen: (blockId: BlockId) => boolean;
   /** The last block of a file is uploaded before it is committed, perhaps by another worker. */
@@ -33,6 +35,15 @@ export class JournaledBlocks implements BlockNamespace {
   }
 
   async commitBlock(blockId: BlockId, lengthBytes: number, isWithFile = false): Promise<void> {
+    try {
+      await this.#commit(blockId, lengthBytes, isWithFile);
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) await this.#parts.rivals.beforeRefusal(blockId);
+      throw error;
+    }
+  }
+
+  async #commit(blockId: BlockId, lengthBytes: number, isWithFile: boolean): Promise<void> {
     await this.#parts.begin();
     if (isWithFile && this.#isLazy(blockId)) return;
     const { view } = this.#parts.state;

@@ -24,6 +24,7 @@ import { createMasterState, type MasterState } from "../commands/state_machine.t
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
+import type { FindBlock } from "../leader/writes/rival_streams.ts";
 import { NO_WORKERS } from "../leader/writes/workers_fixture.ts";
 import type { BlockLocation, Call, CreateFileOptions, Principal } from "../model/api.ts";
 import { createFileSystemMaster, type NamespaceServices } from "./file_system_master.ts";
@@ -255,6 +256,7 @@ export function createMasterFixture(options: {
   readonly awaitsRestore?: boolean;
   readonly isRootUfsReadOnly?: boolean | null;
   readonly umask?: number;
+  readonly findBlock?: FindBlock;
 }): MasterFixture {
   const { ufs, rootUfsUri, dedupeEntriesMax, awaitsRestore = false, umask = 0o022 } = options;
   const store = options.store ?? new MemoryKeyValueStore();
@@ -278,6 +280,7 @@ export function createMasterFixture(options: {
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
     workers: NO_WORKERS,
+    findBlock: options.findBlock,
     world,
     options: {
       writesBack: () => true,

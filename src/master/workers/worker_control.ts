@@ -128,6 +128,17 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
     return Promise.any(workers.map(ask)).catch(() => "");
   }
 
+  /** Whether one of the workers that answer has a block, committed or not. */
+  async findBlock(workers: readonly WorkerNetAddress[], blockId: BlockId): Promise<boolean> {
+    const { HasBlock } = WorkerControlService.methods;
+    const ask = (worker: WorkerNetAddress) =>
+      this.#call(worker, ({ channel }) =>
+        channel.unary(HasBlock, { blockId }, { deadlineMs: KEEPALIVE.timeMs }),
+      );
+    const answers = await Promise.allSettled(workers.map(ask));
+    return answers.some((answer) => answer.status === "fulfilled" && answer.value.isThere);
+  }
+
   /** Makes a call that may take long, and keeps its connection open meanwhile. */
   async #call<T>(worker: WorkerNetAddress, call: (entry: Entry) => Promise<T>): Promise<T> {
     const entry = this.#entryOf(worker);

@@ -194,7 +194,7 @@ export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): Serv
 export function workerControlTable(
   persisting: PersistServiceDeps,
   standing: ServiceState,
-  copies: SpareCopyDeps,
+  copies: SpareCopyDeps & { readonly store: Pick<BlockStore, "has" | "isBeingWritten"> },
   receipts: Receipts,
 ): ServiceTable {
   return {
@@ -204,6 +204,10 @@ export function workerControlTable(
     methods: [
       ...persistMethods(persisting),
       unary(WorkerControl.methods.GetReceipt, ({ fileId }) => ({ receipt: receipts.get(fileId) })),
+      unary(WorkerControl.methods.HasBlock, ({ blockId }) => {
+        const id = requiredBlockId(blockId);
+        return { isThere: copies.store.has(id) || copies.store.isBeingWritten(id) };
+      }),
       unary(WorkerControl.methods.SetStanding, async (request) => {
         await standing.set(request);
         return {};

@@ -61,6 +61,7 @@ import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { prepareToMake } from "./new_paths.ts";
 import { fileOfCaller, operationText } from "./path_only.ts";
+import type { RivalStreams } from "./rival_streams.ts";
 import { byWriter, unleasedCompletion } from "./unleased.ts";
 
 type Open = CommandOf<"openFile">;
@@ -73,6 +74,7 @@ type Parts = CallParts & {
   readonly leases: LeaseKeeper;
   readonly lazy: LazyLeases;
   readonly uploads: BlockUploads;
+  readonly rivals: RivalStreams;
   readonly findReceipt: FindReceipt | undefined;
 };
 
@@ -126,7 +128,9 @@ export class FileWrites {
     }
     // A retry may come after the first block was handed out.
     const firstBlock = isRetry && options.firstBlock === "kept" ? undefined : options.firstBlock;
-    return this.#created(call, path, view.currentId(value.id), firstBlock);
+    const created = this.#created(call, path, view.currentId(value.id), firstBlock);
+    if (open.holder.isPathOnly) await this.#parts.rivals.afterOpen(value.id);
+    return created;
   }
 
   #openCommand(call: Call, path: Path, options: CreateFileOptions): Open {
@@ -165,6 +169,8 @@ export class FileWrites {
     const { state, proposer, unseen, leases, markers } = this.#parts;
     const { principal } = call;
     const { path, isOverwrite } = open.file;
+    if (open.holder.isPathOnly && proposer.isValid(principal, open))
+      this.#parts.rivals.beforeOpen(call, path);
     if (open.writeType !== "async") await unseen.checkDisk(path);
     if (open.writeType === "through") await this.#storeParents(principal, open);
     if (isStaged(open)) return;
@@ -348,6 +354,7 @@ export class FileWrites {
         options,
       );
     const { lease, renewal } = held;
+    if (renewal !== null) renewal.hasSpareBlock = false;
     const receipt = this.#lacksReceipt(lease, options)
       ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
       : forwarded;
@@ -355,6 +362,8 @@ export class FileWrites {
     // This may be the only copy, which readers and uploads need as soon as it is published.
     if (call.principal.user === lease.user) locateLastBlock(options, lease.fileId);
     try {
+      if (renewal !== null && lease.holder.isPathOnly && options.ufsLengthBytes === null)
+        await this.#parts.rivals.beforePublish(lease);
       const now = this.#openFile(lease.fileId)?.path ?? path;
       const plain = publishCommand(lease, now, options, receipt);
       const revision = lease.holder.isPathOnly ? 0 : options.revision;
@@ -405,9 +414,8 @@ export class FileWrites {
   /** The file of a path-only client. A retry has none: its path may have a new writer by now. */
   #closedBy(call: Call, path: Path, options: CompleteFileOptions): InodeId | null {
     if (this.#firstResult(call, path, options) !== null) return null;
-    return fileOfCaller(this.#parts.state.view, this.#parts.leases, call, path, {
-      createOperation: options.createOperation ?? null,
-    });
+    const { state, leases } = this.#parts;
+    return fileOfCaller(state.view, leases, call, path, options.createOperation ?? null);
   }
 
   async #publish(

@@ -95,6 +95,11 @@ export class LeaseKeeper {
     return renewal;
   }
 
+  /** Whether a holder that caches its file has neither asked for a block nor closed it. */
+  awaitsFirstBlock(fileId: InodeId): boolean {
+    return this.#renewals.get(fileId)?.hasSpareBlock === true;
+  }
+
   /** The bytes of a small object, which are not journaled. */
   inlineOf(fileId: InodeId): Extract<Staged, { kind: "inline" }> | null {
     const staged = this.#renewals.get(fileId)?.staged;

@@ -56,25 +56,6 @@ test("calls by path never reach a file that is written by its id", async () => {
   await rejects(fileSystem.completeFile(from("a:1"), PATH, COMPLETE), "NOT_FOUND");
 });
 
-for (const isOldFirst of [true, false])
-  test(`a rotated log and its successor keep their own blocks (old closed first: ${isOldFirst})`, async () => {
-    const { fileSystem, blockNamespace } = createMaster();
-    const begin = async (lengthBytes: number) => {
-      await fileSystem.createFile(root, PATH, CREATE_FILE);
-      const blockId = await fileSystem.newBlockId(root, PATH);
-      return async () => {
-        await blockNamespace.commitBlock(blockId, lengthBytes);
-        await fileSystem.completeFile(root, PATH, COMPLETE);
-      };
-    };
-    const closeOld = await begin(3);
-    await fileSystem.rename(root, PATH, at("/old"), { isOverwrite: false });
-    const closeNew = await begin(5);
-    for (const close of isOldFirst ? [closeOld, closeNew] : [closeNew, closeOld]) await close();
-    assert.equal((await fileSystem.getStatus(root, at("/old"), STATUS)).lengthBytes, 3);
-    assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).lengthBytes, 5);
-  });
-
 test("the only lease at a path is not lent to another host, nor for another create", async () => {
   const { fileSystem } = createMaster();
   await fileSystem.createFile({ ...from("a:1", 1n), client: { leftMs: null } }, PATH, CREATE_FILE);

@@ -3,16 +3,15 @@
  * which it was created. Pure.
  *
  * Mostly one writer has opened that path. Otherwise the call's connection or host must tell which
- * one is calling, or it fails. Two open streams of one process at one path cannot be told apart.
+ * one is calling, or it fails. rival_streams.ts is about two streams of one process.
  * @module
  */
 import type { InodeId } from "../../../base/common/ids.ts";
 import type { Path } from "../../../base/common/path.ts";
 import { ambiguousWriter } from "../../../base/common/written_file_error.ts";
 import type { Call, OperationId } from "../../model/api.ts";
-import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
-import { type Lease, leaseOf, leasesAt, openFileOf } from "../../model/lease.ts";
+import { type Lease, leaseOf, leasesAt } from "../../model/lease.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 
 export function operationText(id: OperationId | null): string {
@@ -22,7 +21,7 @@ export function operationText(id: OperationId | null): string {
 const hostOf = (peer: string) => peer.slice(0, peer.lastIndexOf(":"));
 
 /**
- * @param closing set for a completion. That of ASYNC_THROUGH repeats the create's operation id
+ * @param createOperation the create's operation id, which a completion of ASYNC_THROUGH repeats
  * @returns the caller's file, whose lease may be revoked; null when it has no lease there
  * @throws RockpoolError NOT_FOUND when unsure
  */
@@ -31,11 +30,11 @@ export function fileOfCaller(
   keeper: Pick<LeaseKeeper, "peerOf">,
   { peer = "", principal }: Call,
   path: Path,
-  closing: { readonly createOperation: OperationId | null } | null,
+  createOperation: OperationId | null,
 ): InodeId | null {
   let leases = leasesAt(view, path);
   if (leases.length === 0) return renamedTo(view, path, peer);
-  const operation = operationText(closing?.createOperation ?? null);
+  const operation = operationText(createOperation);
   const clues: readonly ((lease: Lease) => boolean)[] = [
     ({ holder }) => operation !== "" && holder.operation === operation,
     ({ user }) => user === principal.user,
@@ -44,21 +43,12 @@ export function fileOfCaller(
   ];
   for (const clue of clues) if (leases.some(clue)) leases = leases.filter(clue);
   if (new Set(leases.map(({ holder }) => holder.peer)).size > 1) throw ambiguousWriter(path);
-  // The process has given its earlier files up, or has rotated a log and now closes the old one.
-  const closed =
-    closing === null ? undefined : leases.slice(0, -1).find((one) => hasBlocks(view, one));
-  const { fileId, holder } = closed ?? (leases.at(-1) as Lease); // the clues leave at least one
+  const { fileId, holder } = leases.at(-1) as Lease; // the clues leave at least one
   // The caller's own lease may have expired, or its file was opened before there were leases.
   if (operation !== "" && holder.operation !== "")
     return operation === holder.operation ? fileId : null;
   // Another leader may have seen the same host under another address.
   return hostOf(keeper.peerOf(fileId) ?? peer) === hostOf(peer) ? fileId : null;
-}
-
-/** Alluxio's client commits blocks only when it closes their file. */
-function hasBlocks(view: NamespaceView, { fileId }: Lease): boolean {
-  const open = openFileOf(view, fileId);
-  return open !== null && blockIdsOf(open.file).some((id) => view.blockRow(id) !== null);
 }
 
 /** The file at a path, if this very connection has opened it under another name. */

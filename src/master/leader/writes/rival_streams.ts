@@ -1,0 +1,106 @@
+/**
+ * Keeps two streams of one Java process from writing into one file.
+ *
+ * Alluxio's client asks for blocks by path, so a process's newest file at a path gets the blocks of
+ * all its streams there. An earlier stream has usually failed, which the client does not report.
+ * If it is still open, the newer one must fail:
+ *
+ * - Before the earlier one has a block, and after its file was renamed, nothing would show what it
+ *   does. The newer one is refused when it is opened.
+ * - Otherwise its file is gone, and a worker has its first block until it is closed or cancelled.
+ *   The newer file is not published meanwhile.
+ * - A `close` commits the last block, which may be one of the newer file, and then the first one.
+ *   That is refused, and revokes the newer lease.
+ * @module
+ */
+import {
+  type BlockId,
+  blockIdOf,
+  containerIdOf,
+  fileIdOfBlock,
+  type InodeId,
+} from "../../../base/common/ids.ts";
+import { orNull } from "../../../base/common/or_null.ts";
+import type { Path } from "../../../base/common/path.ts";
+import { secondStream } from "../../../base/common/written_file_error.ts";
+import type { Call } from "../../model/api.ts";
+import { blockIdsOf } from "../../model/file_blocks.ts";
+import { type Lease, leaseOf, leasesAt, openFileOf } from "../../model/lease.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
+import type { LeaseKeeper } from "./lease_keeper.ts";
+
+/** Whether a worker has a block, committed or not. */
+export type FindBlock = (blockId: BlockId) => Promise<boolean>;
+
+type Parts = Pick<LeaderParts, "state" | "proposer"> & {
+  readonly leases: Pick<LeaseKeeper, "awaitsFirstBlock" | "discardStaged">;
+  readonly findBlock: FindBlock | undefined;
+};
+
+export class RivalStreams {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  #leasesOf(user: string, peer: string | undefined, path: Path): Lease[] {
+    const leases = leasesAt(this.#parts.state.view, path);
+    return leases.filter((one) => one.holder.peer === peer && one.user === user);
+  }
+
+  #rivalsOf({ fileId, user, holder, path }: Lease): Lease[] {
+    if (!holder.isPathOnly) return [];
+    return this.#leasesOf(user, holder.peer, path).filter((one) => one.fileId !== fileId);
+  }
+
+  #isUnobservable({ fileId, path }: Lease): boolean {
+    const { state, leases } = this.#parts;
+    const isRenamed = (openFileOf(state.view, fileId)?.path ?? path) !== path;
+    return isRenamed || leases.awaitsFirstBlock(fileId);
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION if the caller must close another stream first */
+  beforeOpen({ principal, peer }: Call, path: Path): void {
+    const leases = this.#leasesOf(principal.user, peer, path);
+    if (leases.some((one) => this.#isUnobservable(one))) throw secondStream(path);
+  }
+
+  /** The same once the file is there, since concurrent creates do not see each other before. */
+  async afterOpen(fileId: InodeId): Promise<void> {
+    const lease = leaseOf(this.#parts.state.view, fileId);
+    if (lease === null || !this.#rivalsOf(lease).some((one) => this.#isUnobservable(one))) return;
+    await this.#revoke(lease, false);
+    throw secondStream(lease.path);
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION if the file may have a block of another stream */
+  async beforePublish(lease: Lease): Promise<void> {
+    for (const { fileId } of this.#rivalsOf(lease)) {
+      if (fileId > lease.fileId) continue;
+      if ((await this.#parts.findBlock?.(blockIdOf(containerIdOf(fileId), 0))) !== true) continue;
+      await this.#revoke(lease, true);
+      throw secondStream(lease.path);
+    }
+  }
+
+  /** Called before a worker learns that a block belongs to no file, and drops it. */
+  async beforeRefusal(blockId: BlockId): Promise<void> {
+    const { view } = this.#parts.state;
+    const closed = leaseOf(view, fileIdOfBlock(blockId));
+    for (const rival of closed === null ? [] : this.#rivalsOf(closed)) {
+      const open = openFileOf(view, rival.fileId);
+      if (open !== null && blockIdsOf(open.file).some((id) => view.blockRow(id) !== null))
+        await this.#revoke(rival, true);
+    }
+  }
+
+  async #revoke(lease: Lease, keepsRow: boolean): Promise<void> {
+    const { state, proposer, leases } = this.#parts;
+    const { fileId } = lease;
+    const path = state.view.pathOf(fileId) ?? lease.path;
+    await orNull(proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow }));
+    void leases.discardStaged(lease);
+  }
+}
