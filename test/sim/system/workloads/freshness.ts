@@ -1,7 +1,7 @@
 /**
  * A dataset that others change in the store, while the library, two mounts and the S3 API read it.
  * No answer is older than the sync interval, whichever cache gives it, and a change that is made
- * through the cluster shows at once.
+ * through the cluster shows at once. A delete or overwrite spares a version that nobody was shown.
  * @module
  */
 
@@ -10,10 +10,10 @@ import { basename, dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
 import { orNull } from "../../../../src/base/common/or_null.ts";
 import { ABSENT, bytesOf } from "../contract/content.ts";
-import { ATTRIBUTES_MS, ROOT, typed } from "../contract/history.ts";
+import { ATTRIBUTES_MS, ROOT, storedAt, typed } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";
 import type { RecoveringMount } from "../front_ends/mount_process.ts";
-import { libraryHost, mountHost, type Reader, s3Reader } from "./hosts.ts";
+import { type Host, libraryHost, mountHost, type Reader, s3Reader } from "./hosts.ts";
 import { Timelines } from "./timelines.ts";
 import { walkTree } from "./walk.ts";
 import { type Context, outcomeOf, type Steps, type Workload, withFault } from "./workload.ts";
@@ -38,6 +38,7 @@ export class Freshness implements Workload {
     train: [2, () => this.#train(this.#anyReader())],
     changeDuringSync: [4, () => this.#changeDuringSync(this.#anyFile())],
     changeInCluster: [4, () => this.#changeInCluster(this.#anyFile())],
+    destroyUnshown: [3, () => this.#destroyUnshown(dirname(this.#anyFile()))],
     unload: [1, () => this.#unload(this.#anyFile())],
     sync: [1, () => this.#sync(dirname(this.#anyFile()))],
     replaceDirectory: [2, () => this.#replaceDirectory()],
@@ -48,6 +49,7 @@ export class Freshness implements Workload {
   readonly #context: Context;
   readonly #timelines = new Timelines();
   readonly #readers: Named[] = [];
+  readonly #hosts: (readonly [name: string, host: Host])[] = [];
   readonly #mounts: RecoveringMount[] = [];
   readonly #directories: string[] = [];
   readonly #intervalMs: number;
@@ -69,15 +71,13 @@ export class Freshness implements Workload {
     const { cluster } = this.#context;
     this.#fill(this.#newDirectory());
     this.#fill(this.#newDirectory());
-    this.#readers.push(
-      ["library", libraryHost(await cluster.connect())],
-      ["s3", s3Reader(cluster.gateway)],
-    );
+    this.#hosts.push(["library", libraryHost(await cluster.connect())]);
     for (const name of ["mount1", "mount2"]) {
       const mount = await cluster.recoveringMount(name);
       this.#mounts.push(mount);
-      this.#readers.push([name, mountHost(mount.kernel)]);
+      this.#hosts.push([name, mountHost(mount.kernel)]);
     }
+    this.#readers.push(...this.#hosts, ["s3", s3Reader(cluster.gateway)]);
   }
 
   async finish(): Promise<void> {
@@ -111,8 +111,7 @@ export class Freshness implements Workload {
     return mayGo && dice.chance(0.4) ? ABSENT : dice.version([1, 1, 2, 4]);
   }
 
-  #changeInStore(path: string): void {
-    const content = this.#nextContent(path);
+  #changeInStore(path: string, content = this.#nextContent(path)): void {
     this.#context.note(`${path}=${content}`);
     this.#context.cluster.store.set(path, content);
     this.#timelines.change(path, content);
@@ -243,6 +242,29 @@ export class Freshness implements Workload {
     this.#timelines.confirm(path, content);
     await this.#lookEverywhere(path);
     await orNull(this.#files.getStatus(path, { awaitsPersist: true }));
+  }
+
+  /** A program reads a file, and deletes or overwrites it after an external writer has replaced it. */
+  async #destroyUnshown(directory: string): Promise<void> {
+    const { cluster, dice, note } = this.#context;
+    const path = `${directory}/${dice.pick(NAMES.slice(0, -1))}`;
+    const [name, host] = dice.pick(this.#hosts);
+    const [shown, unshown] = [dice.version([1]), dice.version([2])];
+    const content = dice.chance(0.5) ? ABSENT : dice.version([1, 4]);
+    const stored = () => storedAt(cluster.store.contents([path]), path);
+    const destroy = () => (content === ABSENT ? host.unlink(path) : host.write(path, content));
+    note(name, path, content);
+    this.#changeInStore(path, shown);
+    await this.#sync(directory);
+    await sleep(kernelMsOf(name) + 1);
+    assert.equal(await host.read(path), shown);
+    this.#changeInStore(path, unshown);
+    await assert.rejects(destroy(), `${name} destroys ${unshown}, but has read ${shown}`);
+    assert.equal(stored(), unshown);
+    await destroy();
+    await orNull(this.#files.getStatus(path, { awaitsPersist: true }));
+    assert.equal(stored(), content);
+    this.#timelines.confirm(path, content);
   }
 
   /** An unloaded file is still in the store, so no cache may take it for absent. */
