@@ -5,7 +5,7 @@
  */
 import { blockIdOf, containerIdOf, type InodeId } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { plainFacts } from "../../base/common/posix.ts";
+import { instantOf, plainFacts } from "../../base/common/posix.ts";
 import { FileInfo } from "../../network/proto/gen/file_system_master.ts";
 import {
   ChildRow,
@@ -41,7 +41,8 @@ export function partitionPoint<T>(items: readonly T[], holds: (item: T) => boole
 
 function statusLike(template: FileStatus, name: string, file: SimilarFile): FileStatus {
   const { id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint } = file;
-  const { atime, mtime, ctime } = plainFacts(false, modifiedMs, accessedMs);
+  const { atime, mtime } = plainFacts(false, modifiedMs, accessedMs);
+  const ctime = instantOf(Math.max(file.changedMs ?? 0, modifiedMs));
   const beside = (path: string) => path.slice(0, -template.name.length) + name;
   const blockId = blockIdOf(containerIdOf(id as InodeId), 0);
   const locations = template.blocks[0]?.locations ?? [];

@@ -22,7 +22,7 @@ import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
 import { succeeding } from "../model/node_index.ts";
-import { asLink } from "../model/posix/attributes.ts";
+import { asLink, withExtras } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves, SINCE } from "../model/rules.ts";
 import { pathOfUfs } from "../model/store_paths.ts";
@@ -97,11 +97,36 @@ export function applyObservation(context: ChangeContext, command: Observation): 
   }
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
   const keepsTime = keepsStoredTimes(editor.view, ufsPathOf(editor, directory.id));
-  const how = { blockSizeBytes: command.blockSizeBytes, keepsTime };
-  for (const fact of command.facts)
+  const movesTimes = editor.view.rules() >= SINCE.posixTimes;
+  // Where not all children were known, an added one may have been there all the time.
+  const isNews = ({ name }: UfsFact) => movesTimes && (directory.isListed || former.has(name));
+  const hasOtherEntries = changesEntries(editor.view, directory, command, former);
+  for (const fact of command.facts) {
+    const how = { blockSizeBytes: command.blockSizeBytes, keepsTime, isNews: isNews(fact) };
     loadChild(context, directory.id, fact, how, former.get(fact.name));
+  }
+  if (hasOtherEntries) entriesChanged(context, directory.id);
   if (command.isListed) editor.put({ ...editor.directory(directory.id), isListed: true });
   return { value: { kind: "loaded", isApplied: true }, intentIds: [] };
+}
+
+function entriesChanged({ editor, timeMs }: ChangeContext, directoryId: InodeId): void {
+  if (editor.view.rules() < SINCE.posixTimes) return;
+  const directory = editor.directory(directoryId);
+  editor.put(withExtras({ ...directory, modifiedMs: timeMs }, { mtime: undefined }));
+}
+
+/** Whether names have come or gone. @param former the children that were just taken out */
+function changesEntries(
+  view: NamespaceView,
+  { id, isListed }: DirectoryInode,
+  { facts }: Observation,
+  former: ReadonlyMap<string, Inode>,
+): boolean {
+  const isVersion = ({ name, isDirectory }: UfsFact) =>
+    !isDirectory && former.get(name)?.kind === "file";
+  if (facts.filter(isVersion).length < former.size) return true;
+  return isListed && facts.some((fact) => !isVersion(fact) && view.childId(id, fact.name) === null);
 }
 
 /**
@@ -128,21 +153,30 @@ function takeOut(
   return inode;
 }
 
+/** `isNews`: the cluster has shown the name with another version, or as missing. */
+type Loading = {
+  readonly blockSizeBytes: number;
+  readonly keepsTime: boolean;
+  readonly isNews: boolean;
+};
+
 function loadChild(
-  { editor }: ChangeContext,
+  context: ChangeContext,
   parentId: InodeId,
   fact: UfsFact,
-  { blockSizeBytes, keepsTime }: { readonly blockSizeBytes: number; readonly keepsTime: boolean },
+  { blockSizeBytes, keepsTime, isNews }: Loading,
   former: Inode | undefined,
 ): void {
+  const { editor, timeMs } = context;
   const known = editor.view.child(parentId, fact.name);
   if (known !== null) {
     if (!fact.isDirectory || known.kind !== "directory") return;
     // Users created the directory here, and others created it in the store: its children there are
     // not loaded yet.
-    if (!known.isInUfs)
+    if (!known.isInUfs) {
       editor.put({ ...known, isInUfs: true, persistence: "PERSISTED", isListed: false });
-    else if (known.createdMs === 0 && editor.view.rules() >= SINCE.knownCreationTimes)
+      entriesChanged(context, known.id);
+    } else if (known.createdMs === 0 && editor.view.rules() >= SINCE.knownCreationTimes)
       editor.put(withTimes(known, fact.lastModifiedMs));
     return;
   }
@@ -163,6 +197,7 @@ function loadChild(
   if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
   if (keepsTime && !fact.isDirectory)
     child.extras = Object.assign({}, child.extras, { storedMs: fact.lastModifiedMs });
+  if (isNews) child.extras = Object.assign({}, child.extras, { changedMs: timeMs });
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);
   if (asksForCopies(child)) editor.noteCopies(child);

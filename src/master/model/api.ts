@@ -382,7 +382,11 @@ type OwnField =
 
 export type LeasedChild =
   | { readonly info: FileInfo; readonly isCovered: boolean }
-  | { readonly similar: Pick<FileInfo, OwnField>; readonly template: number };
+  | {
+      readonly similar: Pick<FileInfo, OwnField>;
+      readonly changedMs?: number | undefined;
+      readonly template: number;
+    };
 
 export type DirectoryLease = {
   readonly children: readonly LeasedChild[];

@@ -83,6 +83,8 @@ export const SINCE = {
   amendedDefaultWrites: 17,
   /** An edit drops the same digests from S3 metadata as a rewrite. */
   droppedDigests: 17,
+  /** A sync moves the times of what it changes, and a rewrite leaves those of its directory. */
+  posixTimes: 17,
   /** A streamed file of Alluxio's client drops its blocks if more were handed out than it has. */
   surplusBlocks: 17,
 } as const;

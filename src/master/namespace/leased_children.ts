@@ -13,12 +13,15 @@ import type { NamespaceParts } from "./namespace_reader.ts";
 
 type Parts = Pick<NamespaceParts, "state" | "blocks" | "infoOf" | "shown">;
 
+/** Clients get the last of these with each file, and the others not at all. */
+const PLAIN_EXTRAS = new Set(["storedMs", "setMs", "changedMs"]);
+
 /** A complete file of one block, without optional attributes. */
 function isPlain(inode: Inode): inode is FileInode {
   if (inode.kind !== "file" || !inode.isCompleted || inode.blockCount !== 1) return false;
   const { extras, acl, media, xattr, lostSequences } = inode;
   const listed = media.length + lostSequences.length + Object.keys(xattr).length;
-  const isShown = (name: string) => name !== "storedMs" && name !== "setMs";
+  const isShown = (name: string) => !PLAIN_EXTRAS.has(name);
   return !Object.keys(extras ?? {}).some(isShown) && acl === null && listed === 0;
 }
 
@@ -55,7 +58,8 @@ export function leasedChildren(
     if (mayCover && isPlain(inode)) {
       const kind = kindOf(parts, inode);
       const template = templates.get(kind);
-      if (template !== undefined) return { similar: inode, template };
+      if (template !== undefined)
+        return { similar: inode, changedMs: inode.extras?.changedMs, template };
       templates.set(kind, position);
     }
     const info = parts.infoOf(inode, path);

@@ -91,10 +91,19 @@ function encodeChild(child: LeasedChild, grant: Uint8Array | undefined): Uint8Ar
     const info = FileInfoMessage.encode(fileInfoToWire(child.info));
     return ChildRow.encode({ info, isCovered: child.isCovered, grant });
   }
-  const { template } = child;
+  const { template, changedMs } = child;
   const { id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint } = child.similar;
   return ChildRow.encode({
-    similar: { template, id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint },
+    similar: {
+      template,
+      id,
+      lengthBytes,
+      createdMs,
+      modifiedMs,
+      accessedMs,
+      ufsFingerprint,
+      changedMs,
+    },
     grant,
   });
 }

@@ -98,7 +98,7 @@ export function rebind(
   before: FileInode,
   after: FileInode,
 ): void {
-  const { id, modifiedMs, extras } = editor.directory(before.parentId);
+  const directory = editor.directory(before.parentId);
   // An overwrite that is under way is meant for the name.
   for (const { lease } of openFilesOn(editor.view, before)) {
     removeLease(editor.transaction, lease);
@@ -106,7 +106,15 @@ export function rebind(
     putLease(editor.transaction, { ...lease, shadowed });
   }
   editor.unlink(before, timeMs);
-  editor.link(id, after, timeMs);
+  editor.link(directory.id, after, timeMs);
+  restoreTimes(editor, directory);
+}
+
+/** For a directory whose entry has only got another version of its file. */
+export function restoreTimes(
+  editor: ChangeContext["editor"],
+  { id, modifiedMs, extras }: Inode,
+): void {
   editor.put(withExtras({ ...editor.directory(id), modifiedMs }, { mtime: extras?.mtime }));
 }
 

@@ -21,6 +21,7 @@ import { nodeIdOf, succeeding } from "../../model/node_index.ts";
 import { checkOwner } from "../../model/permissions.ts";
 import { specialBitsOf, withExtras, withSpecialBits } from "../../model/posix/attributes.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
+import { SINCE } from "../../model/rules.ts";
 import { pathOfUfs } from "../../model/store_paths.ts";
 import { NO_VERSIONS } from "../../model/store_version.ts";
 import { persistLater } from "../change.ts";
@@ -41,7 +42,7 @@ import {
 } from "../create.ts";
 import { checkUnchanged } from "../if_unchanged.ts";
 import { afterWrite, checkSetPosixAttributes, setPosixAttributes } from "../posix/attributes.ts";
-import { releaseNames, renewNames } from "../posix/hard_links.ts";
+import { releaseNames, renewNames, restoreTimes } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";
 import { distrust } from "../unlink.ts";
 import { checkXattrSize } from "../xattr.ts";
@@ -195,11 +196,14 @@ export function publishFile(
   const { path, ufsLengthBytes, contentHash, persistWaitMs } = command;
   const file = keepsStored(lease, command) ? published : { ...published, replaces: NO_VERSIONS };
   if (targetOf(to)?.id !== file.id) {
+    const keepsTimes = rewritten !== null && editor.view.rules() >= SINCE.posixTimes;
+    const directory = keepsTimes ? editor.directory(file.parentId) : null;
     if (replaced !== null) detach(context, editor.view.existing(replaced.id), "keep");
     if (lease.placement === "named") editor.unlink(plan.file, timeMs);
     // The stored version that it hid under its first name shows again.
     if (plan.file.replaces.length > 0) distrust(editor, plan.file.parentId);
     linkFile(context, file);
+    if (directory !== null) restoreTimes(editor, directory);
   }
   removeLease(editor.transaction, lease);
   const pending = file.extras?.edits?.pending ?? null;

@@ -2,6 +2,7 @@
  * The difference between the namespace and an under store at one name. Pure.
  * @module
  */
+import type { InodeId } from "../../../base/common/ids.ts";
 import { permits } from "../../../ufs/version.ts";
 import type { UfsFact } from "../../model/command.ts";
 import { isRestoredAhead } from "../../model/edits/revisions.ts";
@@ -17,6 +18,8 @@ export type Finding = {
   readonly onlyAdds?: boolean;
   /** See moved_objects.ts. */
   readonly formerFingerprints?: readonly string[];
+  /** The file that it replaces despite its fingerprint; see repeated_uploads.ts. */
+  readonly replacedId?: InodeId;
 };
 
 /** A changed file has both parts. Its successor gets a new id, so no worker mixes the versions. */
@@ -33,7 +36,7 @@ export function isSettled(view: NamespaceView, inode: Inode): boolean {
 export function differenceOf(
   view: NamespaceView,
   inode: Inode | null,
-  { fact, onlyAdds = false, formerFingerprints = [] }: Finding,
+  { fact, onlyAdds = false, formerFingerprints = [], replacedId }: Finding,
   hasOwners: boolean,
 ): Difference {
   if (inode === null) return fact === null ? NONE : { add: fact };
@@ -43,8 +46,8 @@ export function differenceOf(
   if (onlyAdds || !isSettled(view, inode)) return NONE;
   if (fact === null) return { remove: inode };
   if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
-  if (permits(inode.isInUfs ? [inode] : inode.replaces, { formerFingerprints, ...fact }))
-    return NONE;
+  const known = inode.isInUfs ? [inode] : inode.replaces;
+  if (inode.id !== replacedId && permits(known, { formerFingerprints, ...fact })) return NONE;
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
 }

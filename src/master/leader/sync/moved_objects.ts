@@ -33,7 +33,7 @@ export class MovedObjects {
     const complete = async (finding: Finding): Promise<Finding> => {
       const { name, fact } = finding;
       const file = fact?.isDirectory === false ? replacedBy(finding) : undefined;
-      if (file === undefined || fact === null) return finding;
+      if (file === undefined || fact === null || file.id === finding.replacedId) return finding;
       if (versionsInStore(file).every((one) => one.lengthBytes !== fact.lengthBytes))
         return finding;
       if (this.#versions.get(file.id)?.fingerprint !== fact.fingerprint)

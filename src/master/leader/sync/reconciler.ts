@@ -22,6 +22,7 @@ import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./
 import { isUnexamined, LINKS_MAX, withLinkTargets } from "./link_files.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import { type Observation, Observations, type Scope } from "./observations.ts";
+import { withRepeatedUploads } from "./repeated_uploads.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { StoreKnowledge } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
@@ -89,10 +90,12 @@ export class Reconciler {
    * @param endsListing whether the directory has no other children than those found by now
    */
   async apply(observed: Observed, all: readonly Finding[], endsListing = false): Promise<void> {
+    const { view } = this.#parts.state;
     const count = all.some(isUnexamined) ? LINKS_MAX : FACTS_MAX;
     for (let at = 0; ; at += count) {
       const isLast = at + count >= all.length;
-      const findings = await this.#confirm(observed, all.slice(at, at + count));
+      const dated = await withRepeatedUploads(view, observed, all.slice(at, at + count));
+      const findings = await this.#confirm(observed, dated);
       const names = findings.map(({ name }) => name);
       const commit = () => this.#commit(observed, findings, endsListing && isLast);
       if (!(await this.observations.decide(observed.observation, names, commit))) throw OUTDATED;

@@ -5,7 +5,8 @@
 
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
-import { clusterMs } from "../../../base/world/cluster_time.ts";
+import { clusterMs, skewMsOf } from "../../../base/world/cluster_time.ts";
+import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
 import { isWithinLimits } from "../../commands/tree_moves.ts";
@@ -44,6 +45,12 @@ export class StoreDirectory {
   /** The path of a child within the store. */
   pathOf(name: string): string {
     return childOf(this.within as Path, name); // a store's paths have that form
+  }
+
+  /** How far the store's clock is ahead of the cluster's. */
+  clockOffsetMs(): Promise<number> {
+    const { ufs, world } = this.#parts;
+    return clockOffsetOf(ufs(this.#mount.ufsUri), skewMsOf(world.clock));
   }
 
   /** Null for a child that the namespace cannot show. */
