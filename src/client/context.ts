@@ -12,6 +12,7 @@ import { Ejections } from "../network/rpc/ejections.ts";
 import type { RetryListener } from "../network/rpc/master_channel.ts";
 import type { WorkerLiveness } from "../network/rpc/worker_liveness.ts";
 import type { Quotas } from "./admin/quotas.ts";
+import type { ReadType } from "./file_status.ts";
 import type { MasterClient } from "./master_client.ts";
 import type { CallOptions, ConnectOptions, ReplayMemory, Timeouts } from "./options.ts";
 import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
@@ -71,6 +72,8 @@ export type ClientContext = {
   readonly onRetry?: RetryListener | undefined;
   /** Whether reads at a path go through the worker of this host, which keeps extra replicas. */
   cachesPassively(path: string, signal: Signal): Promise<boolean>;
+  /** The read type of calls that name none. */
+  readTypeAt(path: string, signal: Signal): Promise<ReadType>;
   /** Registers background work. Only `close()` waits for it, for a moment. Errors are ignored. */
   inBackground(work: Promise<unknown>): void;
 };

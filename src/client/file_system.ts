@@ -237,6 +237,7 @@ export class FileSystem {
       smallFileSlots: new Semaphores(SMALL_FILES_MAX),
       cachesPassively: async (path, signal) =>
         (await files.#defaultsAt(path, signal)).cachesPassively,
+      readTypeAt: async (path, signal) => (await files.#defaultsAt(path, signal)).readType,
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
         const settled = work.catch(() => undefined);
@@ -280,8 +281,8 @@ export class FileSystem {
   }
 
   /** The default read type at a path. */
-  async readTypeAt(path: string, options: CallOptions = {}): Promise<ReadType> {
-    return (await this.#defaultsAt(path, signalOf(options))).readType;
+  readTypeAt(path: string, options: CallOptions = {}): Promise<ReadType> {
+    return this.#context.readTypeAt(path, signalOf(options));
   }
 
   /** @throws RockpoolError NOT_FOUND; PERMISSION_DENIED */
@@ -474,8 +475,7 @@ export class FileSystem {
    */
   async openFile(path: string, options: OpenOptions = {}): Promise<OpenedFile> {
     const status = await this.#readableFile(path, options);
-    const readType = options.readType ?? (await this.readTypeAt(path, options));
-    return new OpenedFile(this.#context, status, readType, (signal) =>
+    return new OpenedFile(this.#context, status, options.readType, (signal) =>
       this.#readableFile(path, signal === null ? {} : { signal }),
     );
   }
@@ -498,7 +498,7 @@ export class FileSystem {
   }
 
   /** Opens a file whose status the caller has. The caller must have checked the permission. */
-  openKnown(status: FileStatus, readType: ReadType = BUILT_IN.readType): OpenedFile {
+  openKnown(status: FileStatus, readType?: ReadType): OpenedFile {
     return new OpenedFile(this.#context, status, readType);
   }
 

@@ -63,15 +63,18 @@ const changedMeanwhile = (path: string) =>
 export class OpenedFile {
   #status: FileStatus;
   readonly #context: ClientContext;
-  readonly #readType: ReadType;
+  #readType: ReadType | undefined;
   readonly #look: ((signal: Signal) => Promise<FileStatus>) | null;
   #hasGiven = false;
 
-  /** @param look fetches the file's status again */
+  /**
+   * @param readType left out: the default for its path
+   * @param look fetches the file's status again
+   */
   constructor(
     context: ClientContext,
     status: FileStatus,
-    readType: ReadType,
+    readType: ReadType | undefined,
     look: ((signal: Signal) => Promise<FileStatus>) | null = null,
   ) {
     this.#status = status;
@@ -149,7 +152,9 @@ export class OpenedFile {
     const { signal = null } = range;
     if (start >= end) return;
     throwIfAborted(signal);
-    const readerAt: ReaderAt = (at, signal) => this.#blockAt(status, at, end, { signal, mayPause });
+    this.#readType ??= await this.#context.readTypeAt(status.path, signal);
+    const how = { readType: this.#readType, mayPause };
+    const readerAt: ReaderAt = (at, signal) => this.#blockAt(status, at, end, { signal, ...how });
     const isInOneBlock = (start % status.blockSizeBytes) + (end - start) <= status.blockSizeBytes;
     const chunks = isInOneBlock
       ? readerAt(start, signal).read()
@@ -241,7 +246,7 @@ export class OpenedFile {
     status: FileStatus,
     at: number,
     end: number,
-    how: { readonly signal: Signal; readonly mayPause: boolean },
+    how: { readonly signal: Signal; readonly mayPause: boolean; readonly readType: ReadType },
   ) {
     const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = status;
     const index = Math.floor(at / blockSizeBytes);
@@ -256,7 +261,6 @@ export class OpenedFile {
     const blockLengthBytes = Math.min(blockSizeBytes, fileLengthBytes - blockStart);
     const lengthBytes = Math.min(end, blockStart + blockLengthBytes) - at;
     const range = { id: block.id, blockLengthBytes, startBytes: at - blockStart, lengthBytes };
-    const options = { readType: this.#readType, ...how };
-    return new BlockReader(this.#context, status, range, options);
+    return new BlockReader(this.#context, status, range, how);
   }
 }

@@ -120,9 +120,12 @@ export function byOwner(blocks: readonly PrefetchedBlockInit[], workers: readonl
   return [...batches];
 }
 
-/** Names files to their workers. */
+/** Names files to their workers, but for those that their paths keep out of the cache. */
 export async function prefetch(context: ClientContext, { files, isLikely }: Hint): Promise<void> {
-  const all = files.filter(isColdAndSmall).flatMap((file) =>
+  const wanted: FileStatus[] = [];
+  for (const file of files.filter(isColdAndSmall))
+    if ((await context.readTypeAt(file.path, null)) !== "NO_CACHE") wanted.push(file);
+  const all = wanted.flatMap((file) =>
     file.blocks.flatMap(({ id }) => {
       const range = { id, blockLengthBytes: file.lengthBytes };
       const ufs = ufsOptions(file, range, "CACHE", context.user);

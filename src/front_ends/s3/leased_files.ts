@@ -48,11 +48,7 @@ export class LeasedFiles {
     if (status?.type !== "file" || status.lengthBytes === 0) return null;
     if (status.lengthBytes > SMALL_FILE_BYTES) return null;
     const { files } = reader;
-    const readType = await files.readTypeAt(path);
-    if (readsBytes && readType !== "NO_CACHE") {
-      const hint = this.#cache.noteRead(reader, directory, name);
-      files.prefetch(hint);
-    }
-    return files.openKnown(status, readType);
+    if (readsBytes) files.prefetch(this.#cache.noteRead(reader, directory, name));
+    return files.openKnown(status);
   }
 }
