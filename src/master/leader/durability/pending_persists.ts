@@ -81,6 +81,18 @@ export async function pendingPersistWithin(
   return null;
 }
 
+/** All such files below a directory. */
+export async function pendingPersistsBelow(
+  state: State,
+  directoryId: InodeId,
+  pause: () => Promise<void>,
+): Promise<readonly InodeId[]> {
+  const ids = new Set<InodeId>();
+  for await (const files of pendingFiles(state, pause))
+    for (const file of files) if (isWithin(state.view, file, directoryId)) ids.add(file.id);
+  return [...ids];
+}
+
 /**
  * Complete files that are to be persisted now or after a delay, and all directories above them.
  * @param pause lets other work run

@@ -1,9 +1,9 @@
 /**
  * Waits until files that are persisted in the background are in their under store.
  *
- * `fsync` waits for one file. A delete waits for the files that may replace what it removes
- * (successors.ts), before it is journaled. So a barrier has no replicated state: after a failover
- * the client's retry waits again.
+ * `fsync` waits for one file, or for all below a directory. A delete waits for the files that may
+ * replace what it removes (successors.ts), before it is journaled. So a barrier has no replicated
+ * state: after a failover the client's retry waits again.
  * @module
  */
 
@@ -23,7 +23,7 @@ import { SYSTEM } from "../proposer.ts";
 import { asStoreWait } from "../store_wait.ts";
 import { ClientWrites } from "./client_writes.ts";
 import { conflictError } from "./name_conflicts.ts";
-import { pendingPersistWithin } from "./pending_persists.ts";
+import { pendingPersistsBelow, pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
 import type { FailedAttempt } from "./persist_scheduler.ts";
 import { mayBeAway } from "./persist_task.ts";
@@ -78,8 +78,18 @@ export class PersistBarrier {
     }
   }
 
-  /** Like `forFile`, and fails if the store has got the file only under a conflict name. */
-  async sync(call: Call, fileId: InodeId): Promise<void> {
+  /**
+   * Like `forFile`, also for the files below a directory. Fails if the store has got one only under
+   * a conflict name.
+   */
+  async sync(call: Call, id: InodeId): Promise<void> {
+    const { state, pause } = this.#parts;
+    if (state.view.inode(id)?.kind !== "directory") return this.#syncFile(call, id);
+    const fileIds = await pendingPersistsBelow(state, id, pause);
+    await forEachLimited(fileIds, WINDOW, (fileId) => this.#syncFile(call, fileId));
+  }
+
+  async #syncFile(call: Call, fileId: InodeId): Promise<void> {
     await this.forFile(call, fileId);
     const { view } = this.#parts.state;
     const file = view.inode(view.currentId(fileId));
