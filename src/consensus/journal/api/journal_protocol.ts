@@ -342,12 +342,11 @@ export type MembershipEvent =
       readonly message: string;
       readonly remedy: string;
     }
-  /** A quorum of fresh masters waits for the others, which may have a cluster's files. */
+  /** A fresh master waits for the others, which may have a cluster's files. */
   | {
       readonly kind: "waitsForMasters";
       /** Their addresses. */
       readonly missing: string;
-      readonly waitMs: number;
       readonly message: string;
       readonly remedy: string;
     };

@@ -32,19 +32,17 @@ test("Founding: a master that is configured alone is the founder", () => {
   assert.deepEqual(founding.decision, { standing: "founder" });
 });
 
-test("Founding: all fresh masters found a cluster at once; a quorum does so after a delay", () => {
+test("Founding: all fresh masters found a cluster, and a quorum of them does not", () => {
   const two = decisionAfter([[greeting("b:1"), null]]);
   assert.equal(two.decision, null);
-  two.graceIsOver();
-  assert.deepEqual(two.decision, { standing: "founder" });
+  assert.deepEqual(two.missing, ["c:1"]);
   const all = decisionAfter([
     [greeting("b:1"), null],
     [greeting("c:1"), "nobody"],
   ]);
   assert.deepEqual(all.decision, { standing: "founder" });
-  const alone = decisionAfter([]);
-  alone.graceIsOver();
-  assert.equal(alone.decision, null);
+  const founder = greeting("b:1", { standing: "founder", memberAsOf: 0 });
+  assert.deepEqual(decisionAfter([[founder, "same"]]).decision, { standing: "founder" });
 });
 
 test("Founding: one master with history outweighs all fresh ones", () => {
@@ -77,7 +75,6 @@ test("Founding: masters that join, are not configured, or have another configura
     [greeting("d:1"), "nobody"],
     [greeting("b:1", { standing: "founder" }), null],
   ]);
-  founding.graceIsOver();
   assert.equal(founding.decision, null);
 });
 

@@ -9,15 +9,9 @@
  *   master joins it under a new id. There is one exception: the peer has known it *under this
  *   incarnation* since before the peer's own journal had history. Then it was up at the founding
  *   and has not voted since (it is undecided), so it is one of the founders.
- * - If all configured masters have sent greetings and none has history, they are the founders. The
- *   same holds when a quorum, including this master, has sent greetings and the others have stayed
- *   silent for `GRACE_MS` more. A master that is being restarted answers sooner: it may have the
- *   files of a cluster that grows.
- *
- * One risk remains, because a cluster must be able to start while a minority is down. If a majority
- * of the disks is wiped while all other masters are down, a new cluster is founded. It has none of
- * the data that the old one acknowledged. The old members refuse the founders' new incarnations and
- * report that (membership_gate.ts).
+ * - If all configured masters have sent greetings and none has history, they are the founders. A
+ *   quorum is not enough: the silent one may have the files of a cluster that grows, or whose other
+ *   disks were lost. A founder has heard them all, so its word counts for the others.
  * @module
  */
 import type { Answer, Greeting } from "../api/peer_transport.ts";
@@ -30,15 +24,8 @@ export type Acquaintance = Answer["knownAs"];
 export type Decision =
   { readonly standing: "founder" } | { readonly standing: "joiner"; readonly groupId: bigint };
 
-/**
- * Time from the greeting of a quorum. It is longer than a restart takes, and shorter than starting
- * commands wait.
- */
-export const GRACE_MS = 20_000;
-
 export class Founding {
   readonly #self: Greeting;
-  readonly #quorum: number;
   /** Addresses of configured masters whose journals are as fresh as this one's. */
   readonly #fresh = new Set<string>();
   readonly #addresses: ReadonlySet<string>;
@@ -48,7 +35,6 @@ export class Founding {
   constructor(self: Greeting, addresses: readonly string[]) {
     this.#self = self;
     this.#addresses = new Set(addresses);
-    this.#quorum = Math.floor(addresses.length / 2) + 1;
     this.#count(self.address);
   }
 
@@ -56,22 +42,9 @@ export class Founding {
     return this.#decision;
   }
 
-  /**
-   * True when a quorum of fresh masters has sent greetings. Only the others might know of a
-   * cluster.
-   */
-  get hasQuorum(): boolean {
-    return this.#fresh.size >= this.#quorum;
-  }
-
   /** Addresses from which no greeting of a fresh master has come. */
   get missing(): readonly string[] {
     return [...this.#addresses].filter((address) => !this.#fresh.has(address));
-  }
-
-  /** The other masters had enough time to answer. */
-  graceIsOver(): void {
-    if (this.hasQuorum) this.#decision ??= { standing: "founder" };
   }
 
   #count(address: string): void {
@@ -99,10 +72,8 @@ export class Founding {
     if (peer.standing === "founder") {
       if (knownAs === null) return;
       // That founder knew this address with another journal, which may have voted elsewhere.
-      if (knownAs === "other") {
-        this.#decision = { standing: "joiner", groupId };
-        return;
-      }
+      if (knownAs === "other") this.#decision = { standing: "joiner", groupId };
+      else if (knownAs === "same") this.#decision = { standing: "founder" };
     }
     this.#count(peer.address);
   }

@@ -15,12 +15,13 @@ import type {
   PeerTransport,
   TransportEvent,
 } from "../api/peer_transport.ts";
-import { type Decision, Founding, GRACE_MS } from "./founding.ts";
+import { type Decision, Founding } from "./founding.ts";
 import type { JournalIdentity, PeerPins } from "./journal_folder.ts";
 import { MembershipGate } from "./membership_gate.ts";
 
 /** Masters that are started together have found each other by then. */
 const SOON_MS = 3000;
+const TELL_EVERY_MS = 60_000;
 /** Limits the memory that unknown masters can take. */
 const TOLD_MAX = 64;
 
@@ -41,7 +42,7 @@ export type NewcomerOptions = {
 export class Newcomer {
   readonly #founding: Founding;
   readonly #transport: PeerTransport;
-  #grace: Timer | null = null;
+  #reminder: Timer;
 
   constructor(options: NewcomerOptions) {
     const { identity, addresses, pins, createTransport, onEvent } = options;
@@ -57,23 +58,20 @@ export class Newcomer {
     const founding = new Founding(gate.greeting(null), addresses);
     this.#founding = founding;
     let isTold = false;
-    const wait = () => {
+    const remind = () => {
       if (founding.decision !== null) return;
-      const [missing, waitMs] = [founding.missing.join(), GRACE_MS - SOON_MS];
+      const missing = founding.missing.join();
       onEvent({
-        ...{ kind: "waitsForMasters", missing, waitMs },
-        message: `A new cluster is founded without ${missing} if nothing is heard from there`,
-        remedy: "If that master has the cluster's files, start it now; otherwise wait",
+        ...{ kind: "waitsForMasters", missing },
+        message: `No new cluster is founded until ${missing} answers, which may have the files of an earlier one`,
+        remedy:
+          "Start that master. To begin without it, take it out of alluxio.master.embedded.journal.addresses, and format the others again",
       });
-      this.#grace = options.timers.after(waitMs, () => {
-        founding.graceIsOver();
-        tell();
-      });
+      this.#reminder = options.timers.after(TELL_EVERY_MS, remind);
     };
+    this.#reminder = options.timers.after(SOON_MS, remind);
     const tell = () => {
       const { decision } = founding;
-      if (decision === null && founding.hasQuorum)
-        this.#grace ??= options.timers.after(SOON_MS, wait);
       if (decision === null || isTold) return;
       isTold = true;
       options.onDecision(decision);
@@ -124,7 +122,7 @@ export class Newcomer {
   }
 
   close(): Promise<void> {
-    this.#grace?.cancel();
+    this.#reminder.cancel();
     return this.#transport.close();
   }
 }
