@@ -10,6 +10,7 @@ import { FakeTime } from "../../base/world/time_fixture.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
+import { NO_DISK } from "../../ufs/missing_disk.ts";
 import { isFolderInUse, MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
 
 let home = "";
@@ -69,7 +70,7 @@ test("a master that never used a mounted store misses its disk", async () => {
   assert.equal(await new KnownDisks(file, look).missingFor(root), disk);
 });
 
-test("a master that finds a store empty keeps the leader's disk until it sees files", async () => {
+test("a master without a note keeps the leader's disk, unless the store says that it has none", async () => {
   const root = join(home, "nfs");
   mkdirSync(root);
   const open = () =>
@@ -87,10 +88,13 @@ test("a master that finds a store empty keeps the leader's disk until it sees fi
     assert.equal(await missedAfter(vague), null);
   assert.equal(await missedAfter(async () => root), root);
   assert.equal(await missedAfter(noLeader), root);
-  // This host has the files on its own disk.
+  rmSync(join(home, "disks.json"));
   writeFileSync(join(root, "f"), "x");
+  assert.equal(await missedAfter(async () => root), root, "a stray file");
+  // This host has the files on its own disk.
+  writeFileSync(join(root, NO_DISK), "");
   await missedAfter(noLeader);
-  rmSync(join(root, "f"));
+  rmSync(join(root, NO_DISK));
   assert.equal(await missedAfter(async () => root), null);
 });
 

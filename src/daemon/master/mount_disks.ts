@@ -1,13 +1,13 @@
 /**
  * Notes the disks of all local under stores, and the folders of those in HDFS, on every master, so
- * that each one would miss them when it leads. One that finds a local store empty asks the leader.
+ * that each one would miss them when it leads. One without a note of a store asks the leader.
  *
  * A master learns of a mount soon after it has applied it, also by a checkpoint. Stores are looked
  * at beside all other work, and few at a time: one that hangs holds a thread, and only delays the
  * others.
  * @module
  */
-import { isRockpoolError } from "../../base/common/errors.ts";
+import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
 import { ROOT_INODE_ID } from "../../base/common/ids.ts";
 import { ROOT_PATH } from "../../base/common/path.ts";
 import type { Clock } from "../../base/world/ports.ts";
@@ -72,9 +72,9 @@ export function storeNotes(
     try {
       const { kind, store, path } = locate(ufsUri);
       if (kind === "local") {
-        if (await disks.note(path)) return true;
-        await disks.noteUnseen(path, () => leader.diskOf(BigInt(mountId)));
-        return false;
+        // First, since the folder below a disk that is missing here may have files.
+        await disks.noteUnseen(path, () => leader.diskOf(BigInt(mountId)).catch(ignoring()));
+        return await disks.note(path);
       }
       if (kind !== "hdfs") return true;
       // Other folders than that of the root were there when they were mounted.

@@ -3,7 +3,14 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSyn
 import { test } from "node:test";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
-import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
+import { NO_DISK } from "../../ufs/missing_disk.ts";
+import {
+  at,
+  CREATE_FILE,
+  createMasterFixture,
+  STATUS,
+  until,
+} from "../namespace/master_fixture.ts";
 import { SILENCE_MAX_MS } from "./circuit_breaker.ts";
 import { createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
@@ -141,8 +148,46 @@ test("no file is created for a worker to write where a disk within the store is 
   await assert.rejects(create("/inner/new"), /the disk of .*inner is not there/);
   await create("/outside");
   await writeAsync(master, "/inner/cached", [1]);
-  writeFileSync(`${inner}/given-up`, "x");
+  writeFileSync(`${inner}/${NO_DISK}`, "");
   await create("/inner/new");
+});
+
+test("a stray file below an unmounted disk does not make that folder the store", async () => {
+  const master = createMaster();
+  master.put("d/old");
+  master.put("unlisted/old");
+  await list(master, "/d");
+  renameSync(master.root, `${master.root}-away`);
+  for (const path of ["d/NOT_MOUNTED", "unlisted/NOT_MOUNTED"]) master.put(path);
+  master.ufs.mountPoint = "/";
+  await master.fileSystem.exists({ ...root, syncIntervalMs: 0 }, at("/d/old"), STATUS);
+  assert.deepEqual(await list(master, "/d", { loadMetadata: "never" }), ["/d/old"]);
+  await assert.rejects(list(master, "/unlisted"), /the disk of .* is not there/);
+  const options = { owner: "", group: "", mode: 0o644 };
+  await assert.rejects(master.ufs.create(`${master.root}/new`, options), /the disk of/);
+});
+
+test("nothing is mounted over a name that the parent's missing disk or folder may have", async () => {
+  for (const isUnmounted of [true, false]) {
+    const folder = newFolder();
+    let disk = folder;
+    const deviceOf = async (path: string) => (existsSync(path) ? disk.length : null);
+    const disks = new KnownDisks(null, { mountPointOf: async () => disk, deviceOf });
+    const ufs = new LocalUnderFileSystem(folder, { disks });
+    writeFileSync(`${folder}/old`, "x");
+    const master = createMasterFixture({ ufs, rootUfsUri: folder });
+    await list(master, "/");
+    mkdirSync(`${folder}/hidden`);
+    renameSync(folder, `${folder}-away`);
+    if (isUnmounted) mkdirSync(folder);
+    if (isUnmounted) disk = "/";
+    const options = { isReadOnly: false, isShared: false, properties: new Map(), isRemount: false };
+    const mounted = master.fileSystem.mount(root, at("/hidden"), {
+      ...options,
+      ufsUri: newFolder(),
+    });
+    await assert.rejects(mounted, /is not there/);
+  }
 });
 
 test("a new cluster makes the folder of its root, which had files of an earlier one", async () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,6 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import { NO_DISK } from "../missing_disk.ts";
 import { KnownDisks, mountPointOf } from "./known_disks.ts";
 import { makeFolders } from "./local_folders.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
@@ -42,9 +44,12 @@ test("missingFor() tells an unmounted disk from a folder that was emptied, also 
     writeFileSync(join(root, ".rockpool.tmp.0123456789ab.f"), "x");
     assert.equal(await open().missingFor(root), root, "a worker wrote into the empty folder");
     writeFileSync(join(root, "f"), "x");
+    await open().note(root);
+    assert.equal(await open().missingFor(root), root, "a stray file lies below the disk");
+    writeFileSync(join(root, NO_DISK), "");
     assert.equal(await open().missingFor(root), null, "the folder is used without the disk");
     await open().note(root);
-    rmSync(join(root, "f"));
+    rmSync(join(root, NO_DISK));
     assert.equal(await open().missingFor(root), null);
     writeFileSync(file, "{");
     assert.equal(await open().missingFor(root), null);
@@ -105,7 +110,7 @@ for (const leaves of [true, false])
     unmount(leaves);
     const isRefused = {
       status: "UNAVAILABLE",
-      message: /is empty, and the disk of .* is not there/,
+      message: /the disk of .* is not there/,
     };
     const told = openAfresh();
     await told.expectDisk((await ufs.knownDisk()) ?? "");
@@ -196,6 +201,19 @@ test("a bind mount on the device of its parent is missed", async () => {
   renameSync(root, `${root}.away`);
   mkdirSync(root);
   await assert.rejects(ufs.create(`${root}/b`, OPTIONS), /the disk of .* is not there/);
+});
+
+test("a store that was moved off its disk, and has left a link, is not missed", async () => {
+  const disk = join(realpathSync(home), `left-${made++}`);
+  const root = join(disk, "store");
+  const disks = new KnownDisks(null, withMounts(new Set([disk])));
+  mkdirSync(join(root, "d"), { recursive: true });
+  await disks.note(root);
+  assert.equal(await disks.diskOf(root), disk);
+  cpSync(root, `${disk}.moved`, { recursive: true });
+  rmSync(root, { recursive: true });
+  symlinkSync(`${disk}.moved`, root);
+  assert.equal(await disks.missingFor(root), null);
 });
 
 /** A store with the file `inner/f`, which is on a device of its own. */

@@ -1,10 +1,11 @@
 /**
  * Remembers on which disks the folders of local under stores lie.
  *
- * When a disk is unmounted, the empty folder below it remains, and all files of the store seem to
- * be removed. What is written there would be hidden once the disk is back. The mount point that
- * holds the folder tells the difference. Unlike the numbers of devices and inodes it is the same
- * after a restart, in a new container and on an overlay.
+ * When a disk is unmounted, the folder below it remains, and all files of the store seem to be
+ * removed. What is written there would be hidden once the disk is back. The mount point that holds
+ * the folder tells the difference. Unlike the numbers of devices and inodes it is the same after a
+ * restart, in a new container and on an overlay. Files in the bare folder prove nothing, except
+ * for {@link NO_DISK}, by which an administrator says that it is the store.
  *
  * A folder that had files and was moved away is missed, too: made again, it would seem emptied.
  *
@@ -20,6 +21,7 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import { Mutex } from "../../base/world/concurrency.ts";
 import { type MountEntry, mountIn, readMounts } from "../../base/world/mount_table.ts";
 import { SharedCalls } from "../../base/world/shared_calls.ts";
+import { missingDiskError, NO_DISK } from "../missing_disk.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 import { identityOf } from "./local_listing.ts";
@@ -176,6 +178,7 @@ export class KnownDisks {
       if (this.#identities.get(root) === identity) return true;
       const device = await this.#look.deviceOf(root);
       if (device === null || (await isEmpty(root))) return false;
+      if ((await this.missingFor(root)) !== null) return false;
       const disk = await this.#look.mountPointOf(root);
       // The disk may have been unmounted since the files were seen.
       if (await isEmpty(root)) return false;
@@ -240,12 +243,17 @@ export class KnownDisks {
     if (disk !== SOME_DISK || !this.#told.has(root)) this.#told.set(root, disk);
   }
 
-  /**
-   * The mount point of the disk that is missing where a store's folder is empty; null when the
-   * folder has files, or lost them otherwise.
-   */
+  /** The mount point of a store's disk while that is missing; else null. */
   async missingFor(root: string): Promise<string | null> {
-    return (await isEmpty(root)) ? this.unmountedFor(root) : null;
+    if ((await this.#diskBefore(root)) === undefined) return null;
+    if ((await this.#identityCalls.run(root)) === this.#identities.get(root)) return null;
+    // Looked for first, since a look into the folder also makes an automounter mount its disk.
+    if ((await deviceOf(join(root, NO_DISK))) !== null) return null;
+    const disk = await this.unmountedFor(root);
+    if (disk === null) return null;
+    // The store may have been moved off that disk, and left a symbolic link.
+    const real = await realpath(root).catch(nullIfNowhere);
+    return real === null || isInside(disk, real) ? disk : null;
   }
 
   /** The mount point of a noted folder's disk if that is not mounted, whatever lies below it. */
@@ -288,11 +296,7 @@ export class KnownDisks {
       await this.note(root);
       return;
     }
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      `${root} is empty, and the disk of ${disk} is not there`,
-      `Mount that disk again. If its files are gone for good, put a file into ${root}`,
-    );
+    throw missingDiskError(`Cannot use ${root}`, disk, root);
   }
 
   #known(): Promise<Map<string, string>> {

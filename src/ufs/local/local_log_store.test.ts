@@ -26,7 +26,7 @@ test("a log whose file system is unmounted neither ends there nor goes on in the
   state.isMounted = false;
   renameSync(disk, `${disk}.away`);
   mkdirSync(folder, { recursive: true });
-  const isAway = { status: "UNAVAILABLE", message: /is empty, and the disk of .* is not there/ };
+  const isAway = { status: "UNAVAILABLE", message: /the disk of .* is not there/ };
   await assert.rejects(store.read("log/2"), isAway);
   await assert.rejects(store.create("log/2", Uint8Array.of(2)), isAway);
   assert.deepEqual(readdirSync(folder), []);

@@ -26,6 +26,7 @@ import { checkSuperuser } from "../../model/permissions.ts";
 import type { CallParts } from "../call_parts.ts";
 import { checkEvictable, unmountWarning } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
+import { isMissing } from "../store_ops/store_attempt.ts";
 import { INTENT_WAIT_MS } from "../store_ops/ufs_intents.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -201,7 +202,8 @@ export class Mounter {
     if (targetOf(state.view.walk(path)) !== null) return;
     const { ufsPath } = state.view.mounts().resolve(path);
     await intents.whenClear([ufsPath]);
-    if ((await ufs(ufsPath).status(pathWithinStore(ufsPath))) === null) return;
+    // A store that is away has no names, either.
+    if (await isMissing({ store: ufs(ufsPath) }, ufsPath)) return;
     throw new RockpoolError(
       "ALREADY_EXISTS",
       `Mount path ${path} shadows an existing path in the parent underlying filesystem`,

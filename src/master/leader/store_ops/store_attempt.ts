@@ -4,6 +4,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
+import { missingDiskError } from "../../../ufs/missing_disk.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {
@@ -65,7 +66,10 @@ export function changeOf({ confirm, mayBeDone, isPlaceKnown }: Attempt): UfsChan
 
 export const isBucket = ({ store }: Attempt): boolean => OF_OBJECTS.test(store.type);
 
-export function statusAt({ store }: Attempt, ufsPath: string): Promise<UfsStatus | null> {
+export function statusAt(
+  { store }: Pick<Attempt, "store">,
+  ufsPath: string,
+): Promise<UfsStatus | null> {
   return store.status(pathWithinStore(ufsPath));
 }
 
@@ -127,21 +131,23 @@ export async function renameOver(
 const MAY_LACK_SOURCE = ["NOT_FOUND", "RESOURCE_EXHAUSTED", "ALREADY_EXISTS"] as const;
 
 /** Asks twice, since a store that was away may be back by the time that is checked. */
-export async function isMissing(attempt: Attempt, ufsPath: string): Promise<boolean> {
+export async function isMissing(
+  attempt: Pick<Attempt, "store">,
+  ufsPath: string,
+): Promise<boolean> {
   if ((await statusAt(attempt, ufsPath)) !== null) return false;
   await requireStore(attempt, ufsPath);
   return (await statusAt(attempt, ufsPath)) === null;
 }
 
 /** @throws RockpoolError UNAVAILABLE while the disk of a path, or its store's folder, is away */
-export async function requireStore({ store }: Attempt, ufsPath: string): Promise<void> {
+export async function requireStore(
+  { store }: Pick<Attempt, "store">,
+  ufsPath: string,
+): Promise<void> {
   const disk = (await store.capabilities.disks?.missingDisk(pathWithinStore(ufsPath))) ?? null;
   if (disk === null) return store.capabilities.root?.requireFolder();
-  throw new RockpoolError(
-    "UNAVAILABLE",
-    `The folder of ${ufsPath} is empty, and the disk of ${disk} is not there`,
-    "Mount that disk again",
-  );
+  throw missingDiskError(`Cannot use ${ufsPath}`, disk, "the store's folder");
 }
 
 /** Others have removed a parent directory meanwhile. The next attempt creates it. */

@@ -9,6 +9,7 @@ import type { InodeId } from "../../../base/common/ids.ts";
 import type { Path } from "../../../base/common/path.ts";
 import { forEachLimited } from "../../../base/world/concurrency.ts";
 import { orTimeout, sleep } from "../../../base/world/waiting.ts";
+import { missingDiskError } from "../../../ufs/missing_disk.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import type { Call } from "../../model/api.ts";
@@ -162,11 +163,7 @@ export class UnseenFiles {
   async checkDisk(path: Path): Promise<void> {
     const disk = await this.#missingInnerDisk(path).catch(ignoring());
     if (disk === null) return;
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      `Cannot create ${path}: its folder is empty, and the disk of ${disk} is not there`,
-      `Mount that disk again. If its files are gone for good, put a file into ${disk}`,
-    );
+    throw missingDiskError(`Cannot create ${path}`, disk, disk);
   }
 
   async #missingInnerDisk(path: Path): Promise<string | null> {

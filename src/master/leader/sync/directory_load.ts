@@ -88,8 +88,7 @@ export class DirectoryLoad {
     }
     if (this.#expected !== undefined) await this.#beginComparing();
     if (this.#unseen.size > 0) await (exists ? directory.requireDisk() : directory.requireRoot());
-    else if (this.#isFirst && this.#shownCount === 0)
-      await (exists ? directory.requireDisk() : directory.requireStore());
+    else if (this.#isFirst) await (exists ? directory.requireDisk() : directory.requireStore());
     await this.#journalSkipped();
     // A missing folder may still appear, so it does not count as listed.
     const isListed = exists && !isAhead;

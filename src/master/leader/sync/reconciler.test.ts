@@ -500,7 +500,7 @@ test("files stay when the disk of their store is unmounted and its empty folder 
   master.ufs.mountPoint = "/";
   assert.deepEqual(await names(master, "/"), all);
   assert.equal((await statusOf(master, "/d/f")).name, "f");
-  assert.match(JSON.stringify(master.events.at(-1)), /is empty, and the disk of .* is not there/);
+  assert.match(JSON.stringify(master.events.at(-1)), /the disk of .* is not there/);
   // The same disk is emptied.
   master.ufs.mountPoint = null;
   assert.deepEqual(await names(master, "/"), []);

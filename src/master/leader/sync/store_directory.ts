@@ -3,6 +3,7 @@
  * @module
  */
 
+import { missingDiskError } from "../../../ufs/missing_disk.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
 import { clusterMs, skewMsOf } from "../../../base/world/cluster_time.ts";
@@ -89,10 +90,6 @@ export class StoreDirectory {
     if (disk === null) return;
     // Another disk may be mounted within the store.
     const folder = isUfsWithin(trimUfsUri(pathWithinStore(ufsUri)), disk) ? disk : ufsUri;
-    throw new RockpoolError(
-      "UNAVAILABLE",
-      `${folder}, which is shown below ${path}, is empty, and the disk of ${disk} is not there`,
-      `Mount that disk again. If its files are gone for good, put a file into ${folder}`,
-    );
+    throw missingDiskError(`Cannot use ${folder}, which is shown below ${path}`, disk, folder);
   }
 }
