@@ -251,6 +251,7 @@ function backupsOf(definitions: readonly string[]) {
     },
     stores: new UnderStores(),
     backuper: {
+      backupAsApplied: () => assert.fail("a majority is there"),
       async backup(sink, onProgress) {
         await new BackupWriter(sink).begin(header);
         onProgress?.(1);

@@ -337,6 +337,7 @@ export async function startMaster(
       setAttributes: noPosix,
       otherNames: () => [],
     },
+    resume: async () => false,
     storeChanges: { list: () => [], pendingCount: 0, settle: async (ids) => ids },
     unpersisted: { list: () => [], retry: () => {} },
     loadJobs: {

@@ -258,15 +258,16 @@ describe("a lone master of this host", () => {
       // A trial of the restore, meant for a copy of the store.
       const root = "-Dalluxio.master.mount.table.root";
       const start = ["process", "start", "master"];
-      await command(
-        [...start, "-i", file, `${root}.ufs=${home}/copy`, `${root}.readonly=true`],
-        /Warning: the restored cluster writes and removes in the under store of the backup's root/,
-      );
-      await command(["info", "doctor"], /ufs=\S+copy has no effect: .* in \S+underFSStorage/);
+      const otherRoot = /root store of this cluster is \S+underFSStorage, but \S+ is \S+copy/;
+      await command([...start, "-i", file, `${root}.ufs=${home}/copy`], otherRoot, 255);
+      // The same holds for every later start.
+      await command([...start, `${root}.ufs=${home}/copy`], otherRoot, 255);
+      await command([...start, `${root}.readonly=true`], /in a healthy state\n$/);
       await command(["fs", "rm", "-R", "/kept"], /^$/, 255);
       await command([...start, `${root}.readonly=false`], /in a healthy state\n$/);
       await command(["fs", "rm", "-R", "/kept"], /has been removed/);
-      assert.doesNotMatch(await command(["info", "doctor"], /No server-side/), /has no effect/);
+      await command(["fsadmin", "resume"], /^Resumed\n$/);
+      await command(["fsadmin", "resume"], /^Nothing is suspended\n$/);
       await command(["process", "stop", "master"], /Successfully killed 1 process/);
       await command(["init", "format", "--skip-worker", "-y"], /Format successful/);
       const cut = join(home, "cut.gz");

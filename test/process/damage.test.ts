@@ -6,7 +6,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { copyFileSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/base/common/errors.ts";
@@ -133,8 +133,6 @@ async function giveUp(cluster: LocalCluster, number: number): Promise<number> {
   assert.equal(repaired.exit, 0, repaired.stdout);
   assert.match(repaired.stdout, /^The damaged bytes are in \S+\.damaged-1\n/);
   assert.equal((await cluster.masterCli(number, "journal", "verify", "--deep")).exit, 0);
-  const again = await cluster.masterCli(number, ...words);
-  assert.match(again.stderr, /^Nothing is wrong with the journal/);
   return Number(last);
 }
 
@@ -220,5 +218,33 @@ describe("damage that nobody can repair", () => {
     await cluster.startProcess("master", 1);
     await run(cluster, "fs", "mkdir", "/after");
     assert.match(await run(cluster, "fs", "ls", "/"), /\/lost\n/);
+    assert.equal(await run(cluster, "fsadmin", "resume"), "Resumed\n");
+  });
+
+  test("masters that lost their disks found no cluster, and restore what the survivor has salvaged", async (t) => {
+    const lost = await LocalCluster.start({ masters: 3, workers: 1 });
+    t.after(() => lost.stop());
+    await run(lost, "fs", "mkdir", "/kept");
+    await run(lost, "fs", "chmod", "751", "/kept");
+    const survivor = await lost.leader();
+    const others = [1, 2, 3].filter((number) => number !== survivor);
+    const startAll = (numbers: readonly number[]) =>
+      Promise.allSettled(numbers.map((number) => lost.startProcess("master", number)));
+    for (const number of [...others, survivor]) await kill(lost, number);
+    for (const number of others) await lost.wipe(number);
+    await startAll(others);
+    await lost.until("they wait", () =>
+      others.every((number) => /waitsForMasters/.test(lost.log("master", number))),
+    );
+    await startAll([survivor]);
+    const salvaged = () => /metadataSalvaged file=(\S+)/.exec(lost.log("master", survivor))?.[1];
+    await lost.until("it salvages", () => salvaged() !== undefined);
+    const file = join(lost.dir, "salvaged.rockpool");
+    copyFileSync(salvaged() ?? "", file);
+    for (const number of [1, 2, 3]) await kill(lost, number);
+    for (const number of [1, 2, 3]) await lost.wipe(number);
+    const restore = `-Dalluxio.master.journal.init.from.backup=${file}`;
+    await run(lost, "local", "start", "--dir", lost.dir, restore);
+    assert.match(await run(lost, "fs", "ls", "/"), /^drwxr-x--x .*\/kept$/m);
   });
 });

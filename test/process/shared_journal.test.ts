@@ -19,7 +19,6 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { EXIT } from "../../src/base/common/errors.ts";
-import { nodeDir } from "../../src/tools/local/cluster_files.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 describe("the tools of a shared journal", () => {
@@ -132,13 +131,13 @@ describe("the tools of a shared journal", () => {
     const advice = await run(255, "journal", "repair", "--accept-loss-after", last);
     const away = advice.match(/^ {7}[0-9a-f]{16}\/.*$/gm) ?? [];
     assert.equal(away.length, 3, advice);
-    assert.match(advice, /Times to live that later entries removed or extended count again/);
+    assert.match(advice, /old ones delete nothing until/);
     for (const one of away) renameSync(join(shared, one.trim()), join(folder, one.slice(-16)));
-    rmSync(join(nodeDir(cluster.dir, cluster.node("master", 1)), "metastore"), { recursive: true });
     rmSync(join(shared, group, "log", "notes"));
     assert.match(await run(0, "journal", "verify", "--deep"), /The journal is sound/);
     await cluster.startProcess("master", 1);
     await mkdir("/once-more");
+    assert.equal(await run(0, "fsadmin", "resume"), "Resumed\n");
     const listed = await run(0, "fs", "ls", "/");
     assert.match(listed, /\/after-it\n/);
     assert.doesNotMatch(listed, /\/late-3\n/);

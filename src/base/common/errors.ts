@@ -73,6 +73,8 @@ export const ERROR_REASONS = [
   "CHECKSUM_MISMATCH",
   /** One of the two processes is too old for the other. */
   "VERSION_MISMATCH",
+  /** The store lacks what renames and deletes need. */
+  "UNSUITABLE_STORE",
 ] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 

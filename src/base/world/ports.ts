@@ -24,6 +24,8 @@ export interface ClusterTime {
   settling(): Promise<void> | null;
   /** A time that a majority has reached, for deletions; null while that is unknown. */
   passedMs(): number | null;
+  /** How far the time has jumped ahead since a date, by steps that no second clock confirmed. */
+  jumpedMs(sinceMs: number): number;
 }
 
 export interface Random {

@@ -149,6 +149,14 @@ export class ClusterAdmin {
     return JSON.parse(json) as ActivityReport; // as the master wrote it
   }
 
+  /**
+   * Lets old TTLs delete and restored mounts be changed, after a restore or a repair.
+   * @returns false when nothing was suspended
+   */
+  async resume(): Promise<boolean> {
+    return (await this.#masters.unary(UnderStoreAdmin.methods.Resume, {}, null)).wasSuspended;
+  }
+
   /** Retries these changes, or gives them up. @returns the ids for which neither was possible */
   async settleStoreChanges(ids: readonly number[], isRetried: boolean): Promise<readonly number[]> {
     const { methods } = UnderStoreAdmin;

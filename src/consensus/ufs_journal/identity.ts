@@ -6,7 +6,8 @@
  * {"version":1,"group":"<16 hex digits>","windowEntries":4096,"formattedMs":<wall-clock ms>}
  * ```
  * All objects of the journal are below a folder named after its group. So a master of an older
- * journal cannot damage a newly formatted one.
+ * journal cannot damage a newly formatted one. There, `rewound/<wall-clock ms>` says when an
+ * administrator gave up entries.
  * @module
  */
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
@@ -18,6 +19,7 @@ export const IDENTITY_NAME = "rockpool-journal";
 const VERSION = 1;
 const WINDOW_ENTRIES = 4096;
 export const LOG_FOLDERS = ["log", "merged", "checkpoint", "passed"];
+const REWOUND = "rewound";
 
 export type SharedIdentity = {
   readonly groupId: bigint;
@@ -61,6 +63,20 @@ export async function isUsed(store: LogStore, { groupId }: SharedIdentity): Prom
   return false;
 }
 
+export async function noteRewind(
+  store: LogStore,
+  { groupId }: SharedIdentity,
+  nowMs: number,
+): Promise<void> {
+  await store.create(`${hex64(groupId)}/${REWOUND}/${nowMs}`, new TextEncoder().encode("\n"));
+}
+
+/** When entries were last given up; 0 for never. */
+export async function lastRewindMs(store: LogStore, { groupId }: SharedIdentity): Promise<number> {
+  const names = await store.list(`${hex64(groupId)}/${REWOUND}`);
+  return Math.max(0, ...names.filter((name) => /^\d{1,15}$/.test(name)).map(Number));
+}
+
 /**
  * Makes an empty journal, unless another master makes one at the same time, which then counts.
  * @param erased the journal that is given up for it
@@ -97,7 +113,7 @@ export async function formatShared(
 }
 
 async function removeJournal(store: LogStore, { groupId }: SharedIdentity): Promise<void> {
-  for (const folder of LOG_FOLDERS) {
+  for (const folder of [...LOG_FOLDERS, REWOUND]) {
     const path = `${hex64(groupId)}/${folder}`;
     for (const name of await store.list(path)) await store.remove(`${path}/${name}`);
   }

@@ -43,6 +43,9 @@ export class JournalCondition {
   #checkpoint: Checkpoint | null = null;
   readonly #wallMs: () => number;
 
+  /** Called while most masters have lost their journals, so that none can be elected. */
+  onQuorumLost: () => void = () => {};
+
   constructor(wallMs: () => number) {
     this.#wallMs = wallMs;
   }
@@ -93,6 +96,9 @@ export class JournalCondition {
         this.#storeFailure = { message, remedy, isDamage: kind === "sharedJournalDamaged" };
         break;
       }
+      case "quorumLost":
+        this.onQuorumLost();
+        break;
       case "storeWorksAgain":
         this.#storeFailure = null;
         break;

@@ -72,3 +72,13 @@ test("metadata of builds that left no note is taken over, unless it is older tha
   );
   assert.equal(rows(), false);
 });
+
+test("metadata from before a rewind of a shared journal is set aside, once", () => {
+  const shared = { kind: "shared", groupId: 7n } as const;
+  bindMetastore(folder, shared);
+  putRows("before");
+  assert.equal(bindMetastore(folder, { ...shared, rewoundMs: 0 }), null);
+  assert.notEqual(bindMetastore(folder, { ...shared, rewoundMs: 5 }), null);
+  putRows("after");
+  assert.equal(bindMetastore(folder, { ...shared, rewoundMs: 5 }), null);
+});

@@ -6,7 +6,7 @@
  * the log, which would then begin behind it, and lose its entries.
  *
  * ```
- * journal.group            16 hex digits: the group id of a shared journal
+ * journal.group            16 hex digits: the group id of a shared journal; then -<ms> of a rewind
  * journal.incarnation      16 hex digits: the incarnation of a journal folder
  * other-journal-<id>/      the metadata of that journal
  * ```
@@ -28,7 +28,12 @@ const OPENED_FILE = "opened.json";
 const MOVED_LAST: readonly string[] = [ROWS_FILE, INCARNATION_FILE, GROUP_FILE];
 
 export type MetastoreOwner =
-  | { readonly kind: "shared"; readonly groupId: bigint }
+  | {
+      readonly kind: "shared";
+      readonly groupId: bigint;
+      /** When entries were last given up. Later ones can have their indexes and epochs. */
+      readonly rewoundMs?: number;
+    }
   | {
       readonly kind: "embedded";
       readonly incarnation: bigint;
@@ -37,9 +42,9 @@ export type MetastoreOwner =
     };
 
 function noteOf(owner: MetastoreOwner): { readonly file: string; readonly id: string } {
-  return owner.kind === "shared"
-    ? { file: GROUP_FILE, id: hex64(owner.groupId) }
-    : { file: INCARNATION_FILE, id: hex64(owner.incarnation) };
+  if (owner.kind === "embedded") return { file: INCARNATION_FILE, id: hex64(owner.incarnation) };
+  const rewind = owner.rewoundMs ? `-${owner.rewoundMs}` : "";
+  return { file: GROUP_FILE, id: hex64(owner.groupId) + rewind };
 }
 
 /** A crash in `bindMetastore` can leave both files. The group counts then. */

@@ -22,13 +22,17 @@ import {
 } from "../../consensus/journal/api/journal_protocol.ts";
 import { hex64 } from "../../consensus/journal/api/member_ids.ts";
 import { nodeFileSystem } from "../../consensus/journal/log/file_system.ts";
-import { formattedMsOf, readIdentityFile } from "../../consensus/journal/members/journal_folder.ts";
+import {
+  formattedMsOf,
+  readIdentityFile,
+  rewoundMsOf,
+} from "../../consensus/journal/members/journal_folder.ts";
 import { ReplicatedJournal } from "../../consensus/journal/replicated_journal.ts";
 import { workerThread } from "../../consensus/journal/thread_port.ts";
 import { isFormatted } from "../../consensus/journal/tools/journal_format.ts";
 import { AloneElector } from "../../consensus/ufs_journal/alone_elector.ts";
 import type { Elector } from "../../consensus/ufs_journal/elector.ts";
-import { isUsed } from "../../consensus/ufs_journal/identity.ts";
+import { isUsed, lastRewindMs } from "../../consensus/ufs_journal/identity.ts";
 import type { ElectionEvent } from "../../consensus/zookeeper/leader_election.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";
@@ -186,6 +190,8 @@ export type FoundJournal = {
   readonly place: JournalPlace;
   /** Whether the journal is empty. */
   readonly isFresh: boolean;
+  /** When `journal repair` last gave up entries; 0 for never. */
+  readonly rewoundMs: number;
   /** As which the metadata of this master is marked. */
   readonly owner: MetastoreOwner;
 };
@@ -201,13 +207,15 @@ export async function journalPlace(context: DaemonContext): Promise<FoundJournal
     return {
       place: embeddedPlace(context),
       isFresh: standing === "undecided",
+      rewoundMs: rewoundMsOf(nodeFileSystem(), folder),
       owner: { kind: "embedded", incarnation, formattedMs },
     };
   }
   const shared = await openShared(configuration);
   const isFresh = !(await isUsed(shared.store, shared.identity));
-  const { groupId } = shared.identity;
-  return { place: sharedPlace(context, shared), isFresh, owner: { kind: "shared", groupId } };
+  const rewoundMs = await lastRewindMs(shared.store, shared.identity);
+  const owner = { kind: "shared", groupId: shared.identity.groupId, rewoundMs } as const;
+  return { place: sharedPlace(context, shared), isFresh, rewoundMs, owner };
 }
 
 /** Starts the journal; a failure has its own exit code. */

@@ -162,6 +162,7 @@ export class MasterHealth {
       journalWarnings,
       skewedMasters: this.#parts.clock.skewed(this.#parts.configuration.address),
       hasFailedPersists: persists.failures(1).length > 0,
+      held: isServing ? namespace.suspension.held : null,
       conflicts: isServing ? namespace.storeChanges.conflicts() : [],
       blockersOfDeletes: isServing ? namespace.barrier.blockersOfDeletes() : [],
       failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,

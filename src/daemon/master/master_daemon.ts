@@ -53,6 +53,7 @@ import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
 import { createParts, type MasterParts } from "./parts.ts";
 import { protectFolder } from "./private_folders.ts";
+import { RootStore } from "./root_store.ts";
 import { masterRpcServer } from "./rpc.ts";
 import { MasterStatusPage } from "./status.ts";
 import { readOr } from "./usage.ts";
@@ -137,6 +138,7 @@ class MasterDaemon implements Daemon {
   #checks: Timer | null = null;
   #proof: Timer | null = null;
   #disks: MountDisks | null = null;
+  #rootStore: RootStore | null = null;
   #temporaries: TemporaryFiles | null = null;
 
   constructor(context: DaemonContext) {
@@ -155,7 +157,7 @@ class MasterDaemon implements Daemon {
     this.#temporaries = temporaries;
     const stores = UnderStores.of(configuration, temporaries, "master", disks);
     stores.onModeChange = (change) => telemetry.logger.log("info", "ufs", "modeChanged", change);
-    const { place, isFresh, owner } = await journalPlace(this.#context);
+    const { place, isFresh, rewoundMs, owner } = await journalPlace(this.#context);
     const backup = new FirstBackup(this.#context, stores);
     if (isFresh) await requireSoundBackup(this.#context, backup);
     await requireFreePorts(configuration);
@@ -198,6 +200,7 @@ class MasterDaemon implements Daemon {
       hidingJournal((uri, properties) => stores.at(uri, properties), hidden),
       stores.sentCountOf,
     );
+    this.#rootStore = new RootStore(this.#context, (uri, properties) => stores.at(uri, properties));
     const parts = createParts(this.#context, {
       clock: this.#clock,
       place,
@@ -207,8 +210,12 @@ class MasterDaemon implements Daemon {
       backup,
       groups,
       rootGroup,
+      rewoundMs,
+      rootStore: this.#rootStore,
     });
     this.#parts = parts;
+    this.#rootStore.check(parts.state.view);
+    parts.condition.onQuorumLost = () => void parts.backups.salvage();
     disks.expectWhere((folder) => isFolderInUse(parts.state.view, folder));
     const note = storeNotes(
       disks,
@@ -291,6 +298,7 @@ class MasterDaemon implements Daemon {
   #checkWorkers(parts: MasterParts, world: DaemonContext["world"]): void {
     const wantedMs = this.#context.live.get(MasterKeys.lostWorkerDetectionInterval);
     const everyMs = Math.min(wantedMs, CHECK_WORKERS_MS_MAX);
+    this.#rootStore?.check(parts.state.view);
     this.#disks?.look();
     this.#checks = world.timers.after(everyMs, () => {
       parts.blocks.checkWorkers();

@@ -52,6 +52,7 @@ import { JournalCondition, MasterJournal } from "../journal/journal_admin.ts";
 import { JournalTimes } from "../journal/journal_times.ts";
 import { type JournalPlace, openJournal } from "../journal/open_journal.ts";
 import { MasterConfiguration } from "./configuration.ts";
+import type { RootStore } from "./root_store.ts";
 
 /** How far a worker's report may be ahead of the journal entries that a master has applied. */
 export const ORPHAN_GRACE_MS = 30_000;
@@ -151,6 +152,8 @@ export type PartsOptions = {
   readonly groups: OsGroupMapping;
   /** Group of the root directory in a new namespace. */
   readonly rootGroup: string;
+  readonly rewoundMs: number;
+  readonly rootStore: RootStore;
 };
 
 /** Parts with circular dependencies, which are set before anything calls them. */
@@ -158,7 +161,7 @@ type LateParts = { blocks: SoftBlockMaster | null; copies: ReplicationKeeper | n
 
 function createNamespace(
   { configuration, live, telemetry, world }: DaemonContext,
-  { storeMeters, rootGroup }: PartsOptions,
+  { storeMeters, rootGroup, rewoundMs }: PartsOptions,
   journal: ReplicatedJournal<ApplyResult>,
   state: MasterState,
   late: LateParts,
@@ -185,6 +188,7 @@ function createNamespace(
       isRootUfsShared: configuration.get(MasterKeys.rootShared),
       rootOwner: processUser(configuration),
       rootGroup,
+      rewoundMs,
       firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
@@ -202,7 +206,7 @@ function createNamespace(
     },
     onEvent: telemetry.listen("namespace", {
       persistConflict: "warn",
-      rootUfsDiffers: "warn",
+      suspended: "warn",
       intentDelayed: "warn",
       deleteBlocked: "warn",
       jobCommitDelayed: "warn",
@@ -293,6 +297,8 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const condition = new JournalCondition(() => world.clock.wallMs());
   const journalTimes = new JournalTimes();
   const journal = openJournal(context, place, state, condition, journalTimes);
+  // The first listener, so that no work begins in another store than the configured one.
+  journal.onLeadership(() => options.rootStore.check(state.view));
   const control = new WorkerControlClient(processCredentials(configuration));
   const workerHealth = createWorkerHealth(context, journal, late, control);
   const workers = { control, health: workerHealth };
@@ -359,14 +365,18 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
 /** Creates the backups of the metadata, and their restoration. */
 function createBackups(
   context: DaemonContext,
-  { stores, backup }: PartsOptions,
+  { stores, backup, rootStore }: PartsOptions,
   state: MasterState,
   journal: ReplicatedJournal<ApplyResult>,
   namespace: NamespaceServices,
 ): Pick<MasterParts, "backups" | "restore" | "isServing"> {
   const { configuration, world } = context;
   const host = configuration.get(MasterKeys.hostname) ?? machineName(configuration);
-  const restorer = new Restorer({ state, journal, world, onRestored: namespace.restored });
+  const onRestored = () => {
+    rootStore.check(state.view);
+    namespace.restored();
+  };
+  const restorer = new Restorer({ state, journal, world, onRestored });
   const restore = new MasterRestore({ context, backup, state, journal, restorer });
   const isServing = () => journal.isServing() && !restore.isPending();
   const backuper = new Backuper({ state, journal, world, host });

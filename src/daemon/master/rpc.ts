@@ -93,6 +93,7 @@ function servicePorts(
     blocks,
     edits: namespace.edits,
     storeChanges: namespace.storeChanges,
+    resume: () => namespace.suspension.resume(),
     unpersisted: {
       list: () =>
         parts.persists.failures(UNPERSISTED_MAX).flatMap(({ fileId, reason }) => {

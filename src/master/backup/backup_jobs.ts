@@ -17,6 +17,8 @@ export type BackupRequest = {
   readonly isLocal: boolean;
   /** Write it in the form of Alluxio 2.9, which can begin with it. */
   readonly isForAlluxio?: boolean;
+  /** Write what this master has applied, although it does not lead. */
+  readonly isSalvage?: boolean;
 };
 
 export type BackupWritten = { readonly uri: string; readonly entryCount: number };

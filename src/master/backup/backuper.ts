@@ -65,8 +65,17 @@ export class Backuper {
     sink: BackupSink,
     onProgress: (entryCount: number) => void = () => {},
   ): Promise<BackupResult> {
+    await this.#parts.journal.readBarrier();
+    return this.backupAsApplied(sink, onProgress);
+  }
+
+  /** As `backup`, but on any master. It lacks the entries that this one has not applied. */
+  async backupAsApplied(
+    sink: BackupSink,
+    onProgress: (entryCount: number) => void = () => {},
+  ): Promise<BackupResult> {
     const { state, world, host } = this.#parts;
-    await this.#requireCurrent();
+    this.#requireNamespace();
     const { view, stateMachine } = state;
     const position = stateMachine.position();
     const { clusterId } = view.state();
@@ -107,8 +116,9 @@ export class Backuper {
     stores: Pick<ExportOptions, "storeTypeOf" | "openOptions">,
     onProgress: (entryCount: number) => void = () => {},
   ): Promise<number> {
-    const { state, world } = this.#parts;
-    await this.#requireCurrent();
+    const { state, journal, world } = this.#parts;
+    await journal.readBarrier();
+    this.#requireNamespace();
     return exportToAlluxio({
       ...{
         store: state.store,
@@ -120,9 +130,8 @@ export class Backuper {
     });
   }
 
-  async #requireCurrent(): Promise<void> {
-    const { state, journal } = this.#parts;
-    await journal.readBarrier();
+  #requireNamespace(): void {
+    const { state } = this.#parts;
     const restoring = state.view.restoring();
     if (restoring !== null) throw restoreRefusal(restoring);
     if (!state.view.isInitialized())

@@ -41,6 +41,7 @@ test("the daily backup is made once a day, even if the timer fires early by the 
     stores: new UnderStores(),
     backuper: {
       backup: () => Promise.reject(new Error("Nobody serves")),
+      backupAsApplied: () => Promise.reject(new Error("Nobody serves")),
       backupForAlluxio: () => Promise.reject(new Error("Nobody serves")),
     },
     clusterId: () => "",

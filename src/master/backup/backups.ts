@@ -8,8 +8,9 @@
  * @module
  */
 
-import { isAbsolute, posix } from "node:path";
+import { isAbsolute, posix, resolve } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import { rootUnderStore } from "../../base/conf/cluster.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import type { LiveConfiguration } from "../../base/conf/live.ts";
@@ -69,7 +70,7 @@ type Options = {
   /** The announced host name of this master. */
   readonly host: string;
   readonly stores: UnderStores;
-  readonly backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
+  readonly backuper: Pick<Backuper, "backup" | "backupAsApplied" | "backupForAlluxio">;
   readonly clusterId: () => string;
   readonly ids: () => IdsRow;
   readonly isServing: () => boolean;
@@ -79,6 +80,7 @@ export class MasterBackups {
   readonly jobs: BackupJobs;
   readonly #options: Options;
   #daily: Timer | null = null;
+  #isSalvaged = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -112,13 +114,36 @@ export class MasterBackups {
     this.#daily?.cancel();
   }
 
+  /**
+   * Writes one backup beside the metastore of a master whose cluster has lost its majority. Nobody
+   * else may have this metadata, and no leader can back it up. Never rejects.
+   */
+  async salvage(): Promise<void> {
+    if (this.#isSalvaged) return;
+    const { configuration, telemetry } = this.#options.context;
+    const directory = resolve(configuration.get(MasterKeys.metastoreDir));
+    try {
+      const file = await this.#make({ directory, isLocal: true, isSalvage: true });
+      this.#isSalvaged = true;
+      telemetry.logger.log("warn", "backup", "metadataSalvaged", { file });
+    } catch (error) {
+      telemetry.logger.log("error", "backup", "backupFailed", { error: messageOf(error) });
+    }
+  }
+
+  /** @returns the backup's URI */
+  async #make(request: BackupRequest): Promise<string> {
+    const status = await this.jobs.over(this.jobs.begin(request).id);
+    if (status.state === "failed") throw status.error;
+    invariant(status.state === "completed", "a backup that is over has failed or is complete");
+    return status.uri;
+  }
+
   async #makeDaily(): Promise<void> {
     if (!this.#options.isServing()) return;
     const { logger } = this.#options.context.telemetry;
     try {
-      const { id } = this.jobs.begin({ directory: null, isLocal: false });
-      const status = await this.jobs.over(id);
-      if (status.state === "failed") throw status.error;
+      await this.#make({ directory: null, isLocal: false });
       await this.#removeOld();
     } catch (error) {
       logger.log("error", "backup", "dailyBackupFailed", { error: messageOf(error) });
@@ -210,7 +235,7 @@ export class MasterBackups {
     try {
       const { entryCount, ...facts } = isForAlluxio
         ? await this.#writeForAlluxio(writer, onProgress)
-        : await this.#writeOwn(writer, onProgress);
+        : await this.#writeOwn(writer, request, onProgress);
       const { lengthBytes } = await writer.commit();
       telemetry.logger.log("info", "backup", "backupMade", {
         path,
@@ -235,8 +260,15 @@ export class MasterBackups {
     }
   }
 
-  async #writeOwn(sink: BackupSink, onProgress: (entryCount: number) => void) {
-    const made = await this.#options.backuper.backup(sink, onProgress);
+  async #writeOwn(
+    sink: BackupSink,
+    { isSalvage }: BackupRequest,
+    onProgress: (entryCount: number) => void,
+  ) {
+    const { backuper } = this.#options;
+    const made = await (isSalvage
+      ? backuper.backupAsApplied(sink, onProgress)
+      : backuper.backup(sink, onProgress));
     const { entryCount, rowCount, digest } = made;
     return { entryCount, rowCount, digest: Buffer.from(digest).toString("hex") };
   }

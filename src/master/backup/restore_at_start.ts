@@ -182,7 +182,6 @@ export class MasterRestore {
         logger.log("info", "restore", `Restored ${restored.entryCount} entries from backup`, {
           file,
           digest: digestText(restored.digest),
-          endedTimesToLive: restored.endedCount,
           tookMs: Math.round(clock.monotonicMs() - startedMs),
         });
       } finally {

@@ -21,7 +21,7 @@ import { createMaster, list, REMOVE, rejects } from "../leader/ufs_fixture.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
 import { STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idKey, TABLE } from "../model/row_keys.ts";
-import { MINIMUM_RULES } from "../model/rules.ts";
+import { RULES } from "../model/rules.ts";
 import {
   at,
   CREATE_DIRECTORY,
@@ -316,7 +316,7 @@ test("a restore that began at level 0 is finished, and ends at the minimum level
     rows = namespaceRows(next.state);
   }).restore(new MemoryFile(bytes));
   assert.deepEqual(rows, restoredRows(before.state));
-  assert.equal(next.state.view.rules(), MINIMUM_RULES);
+  assert.equal(next.state.view.rules(), RULES);
   await next.fileSystem.createFile(call, at("/x"), CREATE_FILE);
 });
 

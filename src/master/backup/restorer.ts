@@ -7,9 +7,9 @@
  * when the same backup is restored again.
  *
  * The namespace equals that of the backup, except for what the time since then has outdated:
- * directories are compared with their under stores again (unlisted_directories.ts), times to live
- * that have ended remove nothing (ended_times.ts), and files that were being written are removed:
- * their under stores may have them whole.
+ * directories are compared with their under stores again (unlisted_directories.ts), and files that
+ * were being written are removed: their under stores may have them whole. Its times to live and
+ * mounts are suspended (model/suspension.ts).
  * @module
  */
 
@@ -20,15 +20,15 @@ import type { World } from "../../base/world/ports.ts";
 import { Turns } from "../../base/world/turns.ts";
 import type { JournalSystem } from "../../consensus/journal/api/journal_system.ts";
 import type { ApplyResult } from "../commands/apply.ts";
-import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { restoreText } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
-import type { Command } from "../model/command.ts";
+import type { Command, CommandOf } from "../model/command.ts";
+import { minimumRules } from "../model/command_rules.ts";
 import { isUnfinishedRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idOfKey, TABLE } from "../model/row_keys.ts";
-import { MINIMUM_RULES, RULES } from "../model/rules.ts";
+import { RULES } from "../model/rules.ts";
 import {
   BackupReader,
   type BackupSource,
@@ -39,13 +39,10 @@ import {
   RowDigest,
   verifyBackup,
 } from "./backup_file.ts";
-import { endedTimes } from "./ended_times.ts";
 import { firstNewId } from "./first_new_id.ts";
 import { stateDigest } from "./state_digest.ts";
 import { unlisted } from "./unlisted_directories.ts";
 
-/** Ids in one entry, which has a limited size. */
-const PAGE = 1000;
 /** Files removed by one entry; with the longest paths they take half of its maximum size. */
 const PATHS = 128;
 /** Maximum number of proposed entries: the journal syncs them while the next rows are read. */
@@ -72,7 +69,7 @@ function* piecesOf(rows: readonly KeyValue[]): Iterable<readonly KeyValue[]> {
   if (piece.length > 0) yield piece;
 }
 
-function* pagesOf<T>(all: readonly T[], size = PAGE): Iterable<readonly T[]> {
+function* pagesOf<T>(all: readonly T[], size: number): Iterable<readonly T[]> {
   for (let at = 0; at < all.length; at += size) yield all.slice(at, at + size);
 }
 
@@ -85,11 +82,6 @@ type Restored = {
 };
 
 export type RestoreProgress = { readonly rowsDone: number; readonly rowCount: number };
-
-export type RestoreResult = BackupSummary & {
-  /** Number of files and directories whose time to live had ended, and was removed. */
-  readonly endedCount: number;
-};
 
 export type RestorerParts = {
   readonly state: MasterState;
@@ -169,7 +161,7 @@ export class Restorer {
   async restore(
     source: BackupSource,
     onProgress: (progress: RestoreProgress) => void = () => {},
-  ): Promise<RestoreResult> {
+  ): Promise<BackupSummary> {
     if (this.#isRunning)
       throw new RockpoolError("FAILED_PRECONDITION", "A restore is under way", "Wait for its end");
     this.#isRunning = true;
@@ -182,9 +174,16 @@ export class Restorer {
       requireSame(await stateDigest(this.#state, this.#world, unlisted), trailer);
       const nowMs = this.#world.clock.wallMs();
       const nextContainerId = firstNewId(summary.header.nextContainerId, nowMs);
-      const endedCount = await this.#end(nextContainerId, unfinished);
+      // A migration from Alluxio is planned, and its clients go on writing.
+      const holdsMounts = source.summary === undefined;
+      const suspension = {
+        throughMs: Math.floor(nowMs),
+        belowContainerId: nextContainerId,
+        holdsMounts,
+      };
+      await this.#end({ kind: "suspend", ...suspension }, unfinished);
       this.#onRestored();
-      return { ...summary, endedCount };
+      return summary;
     } finally {
       this.#isRunning = false;
     }
@@ -241,24 +240,25 @@ export class Restorer {
   /**
    * Journals all entries in one turn: after the first alone, another leader would make changes of
    * under stores, and end times to live.
-   * @returns how many times to live were removed
    */
-  async #end(nextContainerId: number, unfinished: readonly InodeId[]): Promise<number> {
+  async #end(suspension: CommandOf<"suspend">, unfinished: readonly InodeId[]): Promise<void> {
     const { view } = this.#state;
-    const ended = await endedTimes(this.#state, this.#world);
-    const commands: Command[] = [{ kind: "endRestore", nextContainerId, refusal: REFUSAL }];
+    const propose = (command: Command) => this.#proposer.propose(SYSTEM, command);
+    const nextContainerId = suspension.belowContainerId;
     // The level cannot change during a restore, which an earlier release may have begun.
-    if (view.rules() < MINIMUM_RULES) commands.push({ kind: "adoptRules", rules: MINIMUM_RULES });
-    for (const ids of pagesOf(ended))
-      commands.push({ kind: "setAttribute", ids, ...NO_ATTRIBUTES, ttlMs: -1 });
+    const isBehind = view.rules() < minimumRules(suspension);
+    const commands: Command[] = [
+      { kind: "endRestore", nextContainerId, refusal: REFUSAL },
+      isBehind ? { kind: "adoptRules", rules: RULES } : suspension,
+    ];
     const written = unfinished.flatMap((id) => {
       const path = view.pathOf(id);
       return path === null ? [] : { id, path };
     });
     for (const gone of pagesOf(written, PATHS))
       commands.push({ kind: "removeAbandoned", ended: gone });
-    await Promise.all(commands.map((command) => this.#proposer.propose(SYSTEM, command)));
-    return ended.length;
+    await Promise.all(commands.map(propose));
+    if (isBehind) await propose(suspension);
   }
 
   /** The promise is awaited later; until then its rejection must not count as unhandled. */

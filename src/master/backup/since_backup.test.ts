@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { TtlAction } from "../../base/common/file_facts.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
+import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
+import type { MasterState } from "../commands/state_machine.ts";
 import {
   append,
   COMPLETE,
@@ -13,6 +16,7 @@ import {
   ended,
   list,
   newFolder,
+  REMOVE,
   rejects,
   root,
 } from "../leader/ufs_fixture.ts";
@@ -37,7 +41,15 @@ const isOfStore = (text: string) => /^(status|list)/.test(text);
  * Makes a backup of a cluster.
  * @returns creates a new cluster with the same under store that begins with it, some time later
  */
-async function backUp({ state, ufs, root: rootUfsUri }: ReturnType<typeof createMaster>) {
+async function backUp({
+  state,
+  ufs,
+  root: rootUfsUri,
+}: {
+  state: MasterState;
+  ufs: UnderFileSystem;
+  root: string;
+}) {
   const file = new MemoryFile();
   await backupOf(state, file);
   return async (afterMs: number, openUfs: MountedUfs = () => ufs) => {
@@ -49,7 +61,7 @@ async function backUp({ state, ufs, root: rootUfsUri }: ReturnType<typeof create
   };
 }
 
-test("times to live that have ended when a backup is restored remove nothing", async () => {
+test("times to live of a backup remove nothing until the cluster is resumed", async () => {
   const before = createMaster();
   const write = async (name: string, ttlMs: number, ttlAction: TtlAction, isPersisted = true) => {
     await before.fileSystem.createFile(root, at(`/${name}`), { ...CREATE_FILE, ttlMs, ttlAction });
@@ -64,17 +76,58 @@ test("times to live that have ended when a backup is restored remove nothing", a
   const isThere = (name: string) => existsSync(join(before.root, name));
 
   const cluster = await (await backUp(before))(5000);
-  assert.equal(cluster.endedCount, 2);
   cluster.world.pass(1000);
   await until(() => cluster.events.some(({ kind }) => kind === "ttlExpired"));
   const options = { loadMetadata: "never" } as const;
   assert.deepEqual(await list(cluster, "/", options), ["/cached", "/freed", "/kept", "/later"]);
   assert.ok(isThere("kept"));
 
-  // Those that end later count, and so do new ones.
-  await cluster.fileSystem.setAttribute(root, at("/kept"), { ...NO_CHANGE, ttlMs: 1 });
-  cluster.world.pass(60_000);
-  await until(() => !isThere("kept") && !isThere("later"));
+  // New ones count.
+  const { fileSystem, suspension, world, events } = cluster;
+  await fileSystem.createDirectory(root, at("/new"), {
+    ...CREATE_DIRECTORY,
+    ttlMs: 1,
+    ttlAction: "DELETE",
+  });
+  world.pass(60_000);
+  const passUntil = (holds: () => boolean) =>
+    until(() => {
+      world.pass(1000);
+      return holds();
+    });
+  await passUntil(() =>
+    events.some((event) => event.kind === "ttlExpired" && event.path === "/new"),
+  );
+  assert.deepEqual(await list(cluster, "/", options), ["/cached", "/freed", "/kept", "/later"]);
+  assert.deepEqual(suspension.held, { mountPaths: [], expiredPath: "/later" });
+
+  await fileSystem.setAttribute(root, at("/kept"), { ...NO_CHANGE, ttlMs: -1 });
+  assert.deepEqual([await suspension.resume(), await suspension.resume()], [true, false]);
+  await passUntil(() => !isThere("later"));
+  assert.ok(isThere("kept"));
+  assert.equal(suspension.held.expiredPath, null);
+});
+
+test("mounts of a backup take no changes until the cluster is resumed", async () => {
+  const [folder, other] = [newFolder(), newFolder()];
+  const openUfs: MountedUfs = (uri) => new LocalUnderFileSystem(uri);
+  const [rootUfsUri, ufs] = [newFolder(), new LocalUnderFileSystem("/")];
+  const before = createMasterFixture({ ufs, openUfs, rootUfsUri });
+  const options = { isReadOnly: false, isShared: false, properties: new Map(), isRemount: false };
+  writeFileSync(join(folder, "f"), "x");
+  await before.fileSystem.mount(root, at("/m"), { ...options, ufsUri: folder });
+  const restore = await backUp({ ...before, ufs, root: rootUfsUri });
+  const cluster = await restore(0, openUfs);
+  const { fileSystem, suspension } = cluster;
+  assert.deepEqual(await list(cluster, "/m"), ["/m/f"]);
+  await rejects(fileSystem.remove(root, at("/m/f"), REMOVE), "PERMISSION_DENIED", /from a backup/);
+  await fileSystem.mount(root, at("/new"), { ...options, ufsUri: other });
+  for (const path of ["/d", "/new/d"])
+    await fileSystem.createDirectory(root, at(path), CREATE_DIRECTORY);
+  assert.deepEqual(suspension.held.mountPaths, ["/m"]);
+  await suspension.resume();
+  await fileSystem.remove(root, at("/m/f"), REMOVE);
+  assert.equal(existsSync(join(folder, "f")), false);
 });
 
 test("restored directories are compared with their under store when they are next used", async () => {

@@ -101,6 +101,7 @@ import {
 import { checkYieldName, yieldName } from "./store_ops/conflicts.ts";
 import { settleRefusals } from "./store_ops/refusals.ts";
 import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
+import { resume, suspend } from "./suspend.ts";
 import {
   applyObservation,
   checkFilePersisted,
@@ -241,6 +242,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   restoreBegin: checked(checkRestoreBegin, restoreBegin),
   restoreEnd: checked(checkRestoreEnd, restoreEnd),
   restoreRows: planned(checkRestoreRows, restoreRows),
+  resume: unchecked(resume),
   revokeLease: planned(checkRevokeLease, revokeLease),
   schedulePersist: planned(checkSchedulePersist, schedulePersist),
   setAcl: planned(checkSetAcl, setAcl),
@@ -253,6 +255,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   setUserQuota: checked(checkSetUserQuota, setUserQuota),
   setXattr: planned(checkSetXattr, setXattr),
   settleRefusals: unchecked(settleRefusals),
+  suspend: unchecked(suspend),
   skipIds: unchecked(({ editor }, { nextContainerId }) => {
     const ids = editor.ids();
     editor.setIds({ ...ids, nextContainerId: Math.max(ids.nextContainerId, nextContainerId) });

@@ -101,3 +101,22 @@ test("a new leader that has started before the others ends no TTL until it has a
   await compare();
   assert.equal(clock.passedMs(), NOW_MS + 1000);
 });
+
+test("a single master remembers its jumps ahead for earlier dates, until they are taken back", async () => {
+  for (const others of [[], [HOUR_MS, HOUR_MS]]) {
+    const { clock, host, compare } = setUp(...others);
+    const stepTo = (errorMs: number) => {
+      host.passedMs += 1000;
+      host.errorMs = errorMs;
+      return compare();
+    };
+    await stepTo(0);
+    await stepTo(HOUR_MS);
+    assert.equal(clock.jumpedMs(NOW_MS), others.length === 0 ? HOUR_MS : 0);
+    assert.equal(clock.jumpedMs(clock.nowMs()), 0);
+    await stepTo(HOUR_MS / 4);
+    assert.equal(clock.jumpedMs(NOW_MS), others.length === 0 ? HOUR_MS / 4 : 0);
+    await stepTo(-HOUR_MS);
+    assert.equal(clock.jumpedMs(NOW_MS), 0);
+  }
+});

@@ -7,6 +7,9 @@
  *
  * A step may have hit all clocks, as after a suspend, so the others are read again before anything
  * is dated. In doubt a date is late, since an early one would shorten a TTL.
+ *
+ * A single master cannot tell a wrong step from a suspend, so it remembers its jumps ahead, and
+ * TTLs do not count them.
  * @module
  */
 import type { Clock, ClusterTime } from "../../base/world/ports.ts";
@@ -19,6 +22,7 @@ export type SkewedMaster = { readonly master: string; readonly aheadMs: number }
 
 /** `originMs` is the time of day at which this host's monotonic clock was zero. */
 type Reading = { readonly originMs: number; readonly atMs: number };
+type Jump = { readonly fromMs: number; readonly byMs: number };
 /** Resolves to null for a master that does not tell its time. */
 type Read = (master: string) => Promise<number | null>;
 
@@ -30,6 +34,8 @@ export class ClusterClock implements ClusterTime {
   #doubtedMs = Number.NEGATIVE_INFINITY;
   /** When the last comparison began that followed a step of this host's clock. */
   #steppedMs = Number.NEGATIVE_INFINITY;
+  /** Steps ahead that no other clock was compared with, and no later step took back. */
+  readonly #jumps: Jump[] = [];
   #compareAgain = async (): Promise<void> => {};
   #settling: Promise<void> | null = null;
 
@@ -68,6 +74,24 @@ export class ClusterClock implements ClusterTime {
     return unlessSkewed(wallMs, this.#medians(wallMs)[0]);
   }
 
+  jumpedMs(sinceMs: number): number {
+    return this.#jumps.reduce((sum, { fromMs, byMs }) => sum + (sinceMs < fromMs ? byMs : 0), 0);
+  }
+
+  /** @param next a reading of this host's clock that follows `last` */
+  #noteStep(last: Reading, next: Reading): void {
+    let byMs = next.originMs - last.originMs;
+    if (Math.abs(byMs) <= SKEW_MAX_MS) return;
+    // The latest date that this clock could give before the step.
+    let fromMs = last.originMs + next.atMs;
+    while (byMs < 0) {
+      const undone = this.#jumps.pop();
+      if (undone === undefined) return;
+      [fromMs, byMs] = [undone.fromMs, byMs + undone.byMs];
+    }
+    if (byMs > SKEW_MAX_MS) this.#jumps.push({ fromMs, byMs });
+  }
+
   /** True before the first comparison, after `doubt`, and after this host's clock has stepped. */
   get needsComparison(): boolean {
     const compared = this.#compared;
@@ -93,6 +117,8 @@ export class ClusterClock implements ClusterTime {
     for (const [master, { atMs }] of this.#readings)
       if (atMs < oldestMs || !masters.includes(master)) this.#readings.delete(master);
     if (this.#hasStepped) this.#steppedMs = compared.atMs;
+    if (this.#compared !== null && this.#readings.size === 0)
+      this.#noteStep(this.#compared, compared);
     this.#compared = compared;
   }
 

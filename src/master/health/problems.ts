@@ -6,6 +6,7 @@
 import { formatSize } from "../../base/common/units.ts";
 import type { DegradedWorker } from "../../base/common/worker_faults.ts";
 import type { Backlog, Problem, StoreHealth } from "../../base/telemetry/health_report.ts";
+import type { Held } from "../model/suspension.ts";
 import type { SkewedMaster } from "./cluster_clock.ts";
 
 /** The same as in conf/alerts.yml. */
@@ -42,6 +43,7 @@ export type ClusterCondition = {
   /** Why this master cannot use a shared journal. */
   readonly journalFailure?: { readonly message: string; readonly remedy: string } | null;
   readonly journalWarnings: readonly string[];
+  readonly held?: Held | null;
   readonly skewedMasters?: readonly SkewedMaster[];
 };
 
@@ -124,6 +126,20 @@ function* masterProblems({ masters, journalWarnings, journalFailure = null }: Cl
     yield warning(`Lost masters: ${lost.map(({ rpc }) => rpc).join(", ")}`, SEE_LOGS);
 }
 
+function* heldProblems({ mountPaths, expiredPath }: Held) {
+  const resume = "then run `rockpool fsadmin resume`";
+  if (mountPaths.length > 0)
+    yield warning(
+      `Mounts of the restored backup are read-only: ${mountPaths.slice(0, FILES_SHOWN_MAX).join(", ")}`,
+      `Check that this cluster may change their stores, ${resume}`,
+    );
+  if (expiredPath !== null)
+    yield warning(
+      `TTLs from before a restore or a repair of the journal have ended, and remove nothing, such as that of ${expiredPath}`,
+      `Remove those that no longer apply with \`fs unsetTtl\`, ${resume}`,
+    );
+}
+
 function* workerProblems({ liveWorkerCount, lostWorkers }: ClusterCondition) {
   if (liveWorkerCount === 0)
     yield error("No worker is live", "Start one: reads and writes need it");
@@ -149,6 +165,7 @@ export function problemsOf(condition: ClusterCondition): readonly Problem[] {
     ...(condition.degradedWorkers ?? []).map(workerProblem),
     ...condition.stores.flatMap((store) => [...storeProblems(store)]),
     ...dataProblems(condition),
+    ...(condition.held ? heldProblems(condition.held) : []),
     ...workerProblems(condition),
     ...masterProblems(condition),
     ...(condition.skewedMasters ?? []).map(clockProblem),

@@ -7,7 +7,7 @@
  * entry of the journal. The forgotten entries may begin with such a start, so the number differs
  * for each time. Where the journal's time is ahead of the clock, it is a random one. Later it
  * compares the newest block that workers report with the next id: a higher one was given out
- * before.
+ * before. That, or a skipped one, shows that the journal was rewound.
  * @module
  */
 
@@ -39,11 +39,16 @@ function skippedAfter(silentMs: number): number {
 export class ForgottenIds {
   readonly #parts: LeaderParts;
   readonly #startedMs: number;
+  readonly #onRewound: (timeMs: number) => void;
+  /** The ids that this master has skipped when it first led. */
+  #gap = { from: 0, to: 0 };
   #isSkipping = false;
   #hasLed = false;
 
-  constructor(parts: LeaderParts) {
+  /** @param onRewound gets a time before which entries were lost */
+  constructor(parts: LeaderParts, onRewound: (timeMs: number) => void) {
     this.#parts = parts;
+    this.#onRewound = onRewound;
     this.#startedMs = this.#parts.world.clock.wallMs();
     parts.journal.onLeadership(({ kind }) => {
       if (kind === "gained" && !this.#hasLed) this.#begin();
@@ -57,7 +62,10 @@ export class ForgottenIds {
     if (view.restoring() !== null || !view.isInitialized()) return;
     const next = view.ids().nextContainerId;
     const count = this.#countAfter(view.state().lastTimeMs, next);
-    if (count > 0 && next + count <= CONTAINER_ID_MAX) void this.#skipTo(next + count);
+    if (count === 0 || next + count > CONTAINER_ID_MAX) return;
+    void this.#skipTo(next + count).then((isDone) => {
+      if (isDone) this.#gap = { from: next, to: next + count };
+    });
   }
 
   /** How many ids the start skips. */
@@ -86,8 +94,10 @@ export class ForgottenIds {
     const { view } = this.#parts.state;
     const newestId = Number(containerIdOf(newest));
     const nextContainerId = newestId + GAP;
-    if (this.#isSkipping || newestId < view.ids().nextContainerId) return;
-    if (nextContainerId > CONTAINER_ID_MAX) return;
+    const isAhead = newestId >= view.ids().nextContainerId;
+    if (isAhead || (newestId >= this.#gap.from && newestId < this.#gap.to))
+      this.#onRewound(this.#startedMs);
+    if (this.#isSkipping || !isAhead || nextContainerId > CONTAINER_ID_MAX) return;
     this.#isSkipping = true;
     void this.#skipTo(nextContainerId).then((isDone) => {
       this.#isSkipping = false;

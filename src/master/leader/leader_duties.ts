@@ -107,7 +107,6 @@ export class LeaderDuties {
   }
 
   #beginWork(): void {
-    this.#checkRootUfs();
     // It is in the log before any time to live ends. After a failure, the next call repeats it.
     if (this.#isRootOutdated()) this.#updateRoot().catch(() => {});
     for (const work of this.#parts.background) work.start();
@@ -135,14 +134,6 @@ export class LeaderDuties {
       await proposer.propose(SYSTEM, { kind: "updateMount", ...change });
       onEvent({ kind: "mountUpdated", path: ROOT_PATH });
     });
-  }
-
-  #checkRootUfs(): void {
-    const { options, onEvent } = this.#parts;
-    const journaledUri = this.#root().ufsUri;
-    const configuredUri = options.rootUfsUri;
-    if (configuredUri !== journaledUri)
-      onEvent({ kind: "rootUfsDiffers", configuredUri, journaledUri });
   }
 
   /** Proposes the first entries of a new cluster; concurrent calls share one attempt. */

@@ -14,12 +14,6 @@ export type NamespaceEvent =
    * complete.
    */
   | { readonly kind: "restoreInterrupted"; readonly progress: string }
-  /** The configured root under store differs from the journaled one, which is used. */
-  | {
-      readonly kind: "rootUfsDiffers";
-      readonly configuredUri: string;
-      readonly journaledUri: string;
-    }
   /** A change in the under store failed temporarily, and is retried. */
   | {
       readonly kind: "intentDelayed";
@@ -71,4 +65,6 @@ export type NamespaceEvent =
   | { readonly kind: "abandonedRemoved"; readonly path: Path }
   /** Workers have blocks of files that the journal has forgotten. Their ids are not used again. */
   | { readonly kind: "idsSkipped"; readonly newestId: number; readonly nextContainerId: number }
+  /** The journal was rewound, so old times to live remove nothing; an administrator ended that. */
+  | { readonly kind: "suspended" | "resumed" }
   | { readonly kind: "backgroundFailed"; readonly what: string; readonly message: string };

@@ -7,7 +7,8 @@
  * (commands/expire.ts), so a change of leaders neither loses nor repeats an action. Each entry has
  * a limited number of inodes, other work runs in between, and removals pause while many changes
  * wait for the under store. No action is applied before the index is complete, which takes some
- * time after an update (ttl_index.ts).
+ * time after an update (ttl_index.ts). Nothing is removed by a TTL that is suspended
+ * (suspension.ts), or that only a jump of the clock has ended.
  * @module
  */
 
@@ -16,7 +17,7 @@ import type { TtlAction } from "../../base/common/file_facts.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { InvariantError } from "../../base/common/invariant.ts";
 import type { Path } from "../../base/common/path.ts";
-import { clusterMs, passedMs } from "../../base/world/cluster_time.ts";
+import { clusterMs, jumpedMs, passedMs } from "../../base/world/cluster_time.ts";
 import type { Timer } from "../../base/world/ports.ts";
 import { Turns } from "../../base/world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
@@ -39,6 +40,7 @@ import { SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import { handOverAll } from "./store_ops/handovers.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
+import type { Suspension } from "./suspension.ts";
 import type { LeaseKeeper } from "./writes/lease_keeper.ts";
 import { WrittenBelow } from "./writes/written_below.ts";
 
@@ -67,6 +69,7 @@ export type TtlExpired = Extract<NamespaceEvent, { kind: "ttlExpired" }>;
 export type TtlCheckerParts = Pick<LeaderParts, "state" | "proposer" | "world" | "onEvent"> & {
   readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "ended">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
+  readonly suspension: Pick<Suspension, "holds" | "note">;
   readonly waits: Pick<PersistWaits, "end">;
   readonly writers: Pick<LeaseKeeper, "expire" | "isWritten">;
 };
@@ -160,6 +163,7 @@ export class TtlChecker {
       await turns.pause();
       if (signal.aborted) return false;
     }
+    this.#parts.suspension.note();
     await this.#noteSetBack();
     await waits.end(turns.pause);
     await writers.expire();
@@ -177,8 +181,9 @@ export class TtlChecker {
       });
       this.#after = ends.at(-1) ?? null;
       if (this.#after === null) return isClogged;
-      const free = ends.filter((end) => this.#hasCapacity(end));
-      if (free.length < ends.length) isClogged = true;
+      const due = ends.filter((end) => !this.#isWithheld(end, throughMs));
+      const free = due.filter((end) => this.#hasCapacity(end));
+      if (free.length < due.length) isClogged = true;
       if (free.length > 0) await this.#expireThese(free, throughMs, pending);
       else passed += 1;
       await turns.pause();
@@ -194,6 +199,14 @@ export class TtlChecker {
     if (view.restoring() !== null) return;
     if (!setsTimeBack(view.state().lastTimeMs, clusterMs(world.clock))) return;
     await proposer.propose(SYSTEM, { kind: "noteTime" });
+  }
+
+  #isWithheld({ id }: TtlEnd, throughMs: number): boolean {
+    const { state, suspension, world } = this.#parts;
+    const inode = state.view.inodeInPassing(id);
+    if (inode === null || inode.ttlAction === "FREE" || inode.createdMs === 0) return false;
+    const steadyMs = throughMs - jumpedMs(world.clock, inode.createdMs);
+    return (ttlEndOf(inode) ?? 0) > steadyMs || suspension.holds(inode);
   }
 
   /** Whether the store of an inode takes more changes. */

@@ -9,7 +9,6 @@ import {
   CREATE_DIRECTORY,
   CREATE_FILE,
   callBy,
-  createMasterFixture,
   NO_CHANGE,
   ROOT_USER,
   STATUS,
@@ -369,17 +368,6 @@ test("a permanent refusal is reported and kept, and blocks no other change", asy
   assert.deepEqual(await next.storeChanges.settle(ids, false), []);
   assert.deepEqual(next.storeChanges.list(), []);
   assert.deepEqual(await next.storeChanges.settle(ids, false), ids);
-});
-
-test("another root under store than the journal's is reported, and not used", async () => {
-  const { root: path, ufs, ...fixture } = createMaster();
-  await fixture.fileSystem.exists(root, at("/x"), STATUS);
-  fixture.journal.lose();
-  const next = createMasterFixture({ ufs, rootUfsUri: "/elsewhere", store: fixture.state.store });
-  assert.deepEqual(next.events, [
-    { kind: "rootUfsDiffers", configuredUri: "/elsewhere", journaledUri: path },
-  ]);
-  assert.equal((await next.fileSystem.getStatus(root, at("/"), STATUS)).ufsPath, path);
 });
 
 test("names that no path can have are left out of a listing and reported", async () => {

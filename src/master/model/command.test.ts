@@ -22,6 +22,7 @@ const MEDIA_FIXTURE = "test/fixtures/commands-media-v1.bin";
 const ABANDONED_FIXTURE = "test/fixtures/commands-abandoned-v1.bin";
 const WRITER_FIXTURE = "test/fixtures/commands-writer-v1.bin";
 const SKIP_FIXTURE = "test/fixtures/commands-skip-v1.bin";
+const SUSPEND_FIXTURE = "test/fixtures/commands-suspend-v1.bin";
 const SEEN_FIXTURE = "test/fixtures/commands-seen-v1.bin";
 const QUOTA_FIXTURE = "test/fixtures/commands-quota-v1.bin";
 const TOKENS_FIXTURE = "test/fixtures/commands-tokens-v1.bin";
@@ -309,6 +310,12 @@ const MEDIA_COMMANDS: readonly Command[] = [
 /** Command added for journals that have forgotten entries. */
 const SKIP_COMMANDS: readonly Command[] = [{ kind: "skipIds", nextContainerId: 2 ** 38 }];
 
+/** Commands added for metadata that is older than the stores; never change them. */
+const SUSPEND_COMMANDS: readonly Command[] = [
+  { kind: "suspend", throughMs: 1_700_000_000_000, belowContainerId: 2 ** 38, holdsMounts: true },
+  { kind: "resume" },
+];
+
 /** Command added with the end of a restore in one step; never change it. */
 const RESTORED_COMMANDS: readonly Command[] = [
   { kind: "endRestore", nextContainerId: 2 ** 33, refusal: "It was under way" },
@@ -428,6 +435,7 @@ const FILES = [
   [WRITER_FIXTURE, entriesOf(WRITER_COMMANDS)],
   [MEDIA_FIXTURE, entriesOf(MEDIA_COMMANDS)],
   [SKIP_FIXTURE, entriesOf(SKIP_COMMANDS)],
+  [SUSPEND_FIXTURE, entriesOf(SUSPEND_COMMANDS)],
   [SEEN_FIXTURE, entriesOf(SEEN_COMMANDS)],
   [INSTEAD_FIXTURE, entriesOf(INSTEAD_COMMANDS)],
   [TOKENS_FIXTURE, entriesOf(TOKENS_COMMANDS)],

@@ -408,6 +408,9 @@ const command = union({
   skipIds: [46, struct({ nextContainerId: uint })],
   /** Does only what every entry does with its time (journal_time.ts). */
   noteTime: [97, struct({})],
+  /** Holds back what metadata that is older than the stores would do to them (suspension.ts). */
+  suspend: [104, struct({ throughMs: uint, belowContainerId: uint, holdsMounts: bool })],
+  resume: [105, struct({})],
   /** Lets a user log in with the token that has this SHA-256 (login_token.ts). */
   addToken: [
     48,

@@ -40,6 +40,7 @@ import {
   TABLE,
 } from "./row_keys.ts";
 import { RULES_TABLE, rulesOf } from "./rules.ts";
+import { suspensionOf } from "./suspension.ts";
 import type { TreeCache } from "./tree_cache.ts";
 
 export type ChildEntry = { readonly name: string; readonly id: InodeId };
@@ -247,7 +248,11 @@ export class NamespaceView {
   mounts(): MountTable {
     return this.#derived(TABLE.mount, () => {
       const rows = [...this.#range(TABLE.mount, null, Infinity)];
-      return new MountTable(rows.map(({ value }) => mountRow.decode(value)));
+      const heldIds = suspensionOf(this.rows).held?.mountIds;
+      return new MountTable(
+        rows.map(({ value }) => mountRow.decode(value)),
+        heldIds,
+      );
     });
   }
 

@@ -78,12 +78,15 @@ export function modeUnder(
 
 export class MountTable {
   readonly rows: readonly MountRow[];
+  /** Those that take no changes until the cluster is resumed (suspension.ts). */
+  readonly held: readonly MountRow[];
   /** Their locations without trailing slashes. */
   readonly #places: ReadonlyMap<MountRow, string>;
   readonly #roots: ReadonlyMap<MountRow, CanonicalLocation>;
 
-  constructor(rows: readonly MountRow[]) {
+  constructor(rows: readonly MountRow[], heldIds: readonly number[] = []) {
     this.rows = rows;
+    this.held = rows.filter(({ mountId }) => heldIds.includes(mountId));
     this.#places = new Map(rows.map((row) => [row, trimUfsUri(row.ufsUri)]));
     this.#roots = new Map(rows.map((row) => [row, canonicalLocation(row.ufsUri)]));
   }
@@ -156,7 +159,7 @@ export class MountTable {
     );
   }
 
-  /** @throws RockpoolError PERMISSION_DENIED for a path under a read-only mount */
+  /** @throws RockpoolError PERMISSION_DENIED for a path under a read-only or held mount */
   checkWritable(path: Path): MountedPath {
     const mounted = this.resolve(path);
     if (mounted.mount.isReadOnly)
@@ -164,6 +167,12 @@ export class MountTable {
         "PERMISSION_DENIED",
         `A write operation on ${path} under a readonly mount point ${mounted.mount.path} is not allowed`,
         "Write below another mount point",
+      );
+    if (this.held.includes(mounted.mount))
+      throw new RockpoolError(
+        "PERMISSION_DENIED",
+        `Cannot change ${path}: the mount point ${mounted.mount.path} comes from a backup, and is readonly until the cluster is resumed`,
+        "If this cluster may change the stores that `rockpool fs mount` lists, run `rockpool fsadmin resume`",
       );
     return mounted;
   }

@@ -33,6 +33,7 @@
  * f9, fa, fb                   → sums for quotas, which each master derives: usage_index.ts
  * fc intentId:8                → refusals of removed intents: past_refusals.ts
  * fd                           → the end of the intents of rules 0: migration/first_intents.ts
+ * fe                           → what is held back after a restore or a rewind: suspension.ts
  * ```
  * Tables from f0 on belong to this cluster, not to the namespace. They are not part of backups and
  * digests. Blocks of a complete file need no rows: all but the last have the block size.

@@ -34,6 +34,7 @@ import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
 import { UserChanges } from "../leader/store_ops/user_changes.ts";
+import { Suspension } from "../leader/suspension.ts";
 import { PathSettings } from "../leader/sync/path_settings.ts";
 import { ShownVersions } from "../leader/sync/shown_versions.ts";
 import { StoreLinks } from "../leader/sync/store_links.ts";
@@ -79,6 +80,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly leasesDirectories: boolean;
     /** Whether directory leases bring read grants, for workers that check permissions. */
     readonly signsGrants: boolean;
+    /** When `journal repair` last gave up entries of this master's journal; 0 for never. */
+    readonly rewoundMs: number;
   };
 
 /**
@@ -102,6 +105,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   leasesDirectories: true,
   signsGrants: false,
   awaitsRestore: false,
+  rewoundMs: 0,
   stagingPatterns: [],
   stagingDelayMaxMs: 0,
   successMarkers: [],
@@ -129,6 +133,7 @@ export type NamespaceServices = {
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
   readonly storeLinks: StoreLinks;
+  readonly suspension: Pick<Suspension, "held" | "resume">;
   /** Applies TTL actions. */
   readonly ttl: Pick<TtlChecker, "onExpired">;
   /** See `UfsLoader.cachedPartOf`. A standby cannot know, and returns the whole path. */
@@ -208,9 +213,10 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     }),
   );
 
-  const ttl = new TtlChecker({ ...stores, writers: leases });
-  const forgotten = new ForgottenIds(leader);
-  const background = [sessions, intents, reclaimer, ttl, lazy];
+  const suspension = new Suspension(leader, options.rewoundMs);
+  const ttl = new TtlChecker({ ...stores, suspension, writers: leases });
+  const forgotten = new ForgottenIds(leader, (timeMs) => suspension.rewound(timeMs));
+  const background = [suspension, sessions, intents, reclaimer, ttl, lazy];
   const duties = new LeaderDuties({ ...leader, background, options });
   return {
     fileSystem: withCoherentReads(fileSystem, sessions),
@@ -220,6 +226,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     staging,
     lazyLeases: lazy,
     ttl,
+    suspension,
     posix: new PosixCalls(calls),
     edits: new FileEdits(calls),
     storeChanges: new StoreChanges(stores),

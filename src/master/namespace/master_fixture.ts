@@ -254,6 +254,7 @@ export function createMasterFixture(options: {
   readonly world?: FakeWorld;
   readonly dedupeEntriesMax?: number;
   readonly awaitsRestore?: boolean;
+  readonly rewoundMs?: number;
   readonly isRootUfsReadOnly?: boolean | null;
   readonly umask?: number;
   readonly findBlock?: FindBlock;
@@ -285,6 +286,7 @@ export function createMasterFixture(options: {
     options: {
       writesBack: () => true,
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },
+      rewoundMs: options.rewoundMs ?? 0,
       isRootUfsReadOnly: options.isRootUfsReadOnly ?? null,
       umask: () => umask,
     },

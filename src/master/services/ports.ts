@@ -111,6 +111,8 @@ export type MasterServicePorts = {
   /** Left out: the master serves no client sessions. */
   readonly sessions?: Sessions;
   readonly storeChanges: Pick<StoreChanges, "list" | "pendingCount" | "settle">;
+  /** See `Suspension.resume`. */
+  readonly resume: () => Promise<boolean>;
   /** Files that could not be persisted yet, with the latest error. */
   readonly unpersisted: {
     readonly list: () => readonly { readonly path: string; readonly reason: string }[];

@@ -27,6 +27,10 @@ export function underStoreAdminService(ports: MasterServicePorts): ServiceTable 
           unfinishedExamples: [...unfinished.examples],
         };
       }),
+      leaderUnary(ports, methods.Resume, async (_request, context) => {
+        await requireSuperuser(ports, context, "resume the cluster");
+        return { wasSuspended: await ports.resume() };
+      }),
       leaderUnary(ports, methods.GetHealth, async (_request, context) => {
         await requireSuperuser(ports, context, "see the health report");
         return { json: JSON.stringify((await ports.health?.report()) ?? null) };

@@ -105,6 +105,7 @@ export function commandGroups(parts: ShellParts): Groups {
       ],
       [["report", "getBlockInfo"], report],
       [["backup"], async () => ({ backup: (await import("./cluster/backup.ts")).backup })],
+      [["resume"], async () => ({ resume: (await import("./cluster/resume.ts")).resume })],
       [["statelock"], metrics],
       [
         ["drain", "retryChanges", "dropChanges"],

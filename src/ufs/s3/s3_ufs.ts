@@ -264,7 +264,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "FAILED_PRECONDITION",
         `${this.#bucket.uri} cannot list from a given key, like a directory bucket (S3 Express), so renames and removals would stop half way`,
         "Mount it with --readonly, or use a general purpose bucket",
-        { cause: error },
+        { cause: error, reason: "UNSUITABLE_STORE" },
       );
     }
   }

@@ -3,6 +3,7 @@
  *
  * ```
  * _format_<ms since 1970>   empty: the folder was formatted then
+ * _rewound_<ms since 1970>  empty: `journal repair` gave up entries then
  * journal.json              the identity: {magic, formatVersion 2, standing, memberId, groupId, incarnation, address, founders, crc32c}
  * peers.json                {formatVersion 3, incarnations: {"host:port": "<16 hex digits>"}, takenInAsOf: index or null};
  *                           no checksum, operators edit it
@@ -41,11 +42,11 @@ const FORMAT_VERSION = 2;
 const PEERS_VERSION = 3;
 const FORMAT_REMEDY = "Run `bin/rockpool journal format` on this master";
 const OURS =
-  /^(_format_\d+|journal\.json|peers\.json|lock|(wal|begin)-.*|begin.*|wal\..*|checkpoint-\d{16}(\.making|(-[0-9a-f]{16})?\.incoming|\.damaged(-\d+)?)?|.*\.new)$/;
+  /^(_(format|rewound)_\d+|journal\.json|peers\.json|lock|(wal|begin)-.*|begin.*|wal\..*|checkpoint-\d{16}(\.making|(-[0-9a-f]{16})?\.incoming|\.damaged(-\d+)?)?|.*\.new)$/;
 
 /** The files of a running journal. Narrower than `OURS`, which may match files of users. */
 export const JOURNAL_FILE =
-  /^(_format_\d+|(journal|peers)\.json(\.new)?|lock|wal-(begin|\d{16})(\..*)?|checkpoint-\d{16}([.-].*)?)$/;
+  /^(_(format|rewound)_\d+|(journal|peers)\.json(\.new)?|lock|wal-(begin|\d{16})(\..*)?|checkpoint-\d{16}([.-].*)?)$/;
 
 export type JournalIdentity = {
   readonly standing: "undecided" | "founder" | "joiner";
@@ -208,9 +209,21 @@ function writeIdentity(
 
 /** When a folder was formatted, in ms since 1970; 0 when unknown. */
 export function formattedMsOf(fileSystem: JournalFileSystem, folder: string): number {
-  const times = fileSystem
-    .listSync(folder)
-    .map((name) => Number(/^_format_(\d+)$/.exec(name)?.[1] ?? 0));
+  return newestMs(fileSystem, folder, /^_format_(\d+)$/);
+}
+
+/** Notes durably that an administrator gives up entries of this journal. */
+export function noteRewind(fileSystem: JournalFileSystem, folder: string, nowMs: number): void {
+  fileSystem.replaceFileSync(`${folder}/_rewound_${Math.floor(nowMs)}`, new Uint8Array(0));
+}
+
+/** When entries were last given up; 0 for never. */
+export function rewoundMsOf(fileSystem: JournalFileSystem, folder: string): number {
+  return newestMs(fileSystem, folder, /^_rewound_(\d+)$/);
+}
+
+function newestMs(fileSystem: JournalFileSystem, folder: string, pattern: RegExp): number {
+  const times = fileSystem.listSync(folder).map((name) => Number(pattern.exec(name)?.[1] ?? 0));
   return Math.max(0, ...times);
 }
 

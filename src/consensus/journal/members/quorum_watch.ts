@@ -120,5 +120,5 @@ function remedyFor({ neededCount, up, wiped, missing, isFoundedAnew }: Voters): 
     return `Start ${lacking === missing.length ? "" : `${lacking} of `}${missing.join(", ")}: then there is a majority, and ${wiped.join(", ")} can join anew, freshly formatted`;
   const anew = isFoundedAnew ? IF_FOUNDED_ANEW : "";
   const first = missing.length === 0 ? anew : `${anew}Start ${missing.join(", ")}. `;
-  return `${first}Put the journal folder of at least ${lacking - missing.length} of ${wiped.join(", ")} back, as it was when that master ran last, and start it. If they are lost for good, so is the majority: format all masters, and start the new cluster with the newest backup (\`bin/rockpool process start master --journal-backup-file FILE\`); what was acknowledged after it is lost`;
+  return `${first}Put the journal folder of at least ${lacking - missing.length} of ${wiped.join(", ")} back, as it was when that master ran last, and start it. If they are lost for good, so is the majority: format all masters, and start the new cluster with the backup that this master logs as \`metadataSalvaged\` (\`bin/rockpool process start master --journal-backup-file FILE\`)`;
 }

@@ -20,6 +20,7 @@ import {
   state,
   THREE,
 } from "../log/wal_fixture.ts";
+import { rewoundMsOf } from "../members/journal_folder.ts";
 import { inspectJournal, type ReadingNote, readJournal } from "./inspect_journal.ts";
 import { repairJournal } from "./repair_journal.ts";
 import { verifyJournal } from "./verify_journal.ts";
@@ -194,10 +195,13 @@ test("repairJournal() goes on without a newest segment that is gone", async () =
   assert.deepEqual(verify(fileSystem).problems, []);
 });
 
-test("repairJournal() refuses a sound journal, a folder without one, and one that is open", async () => {
+test("repairJournal() notes the loss also for an old copy; it refuses a folder without a journal, and one that is open", async () => {
   const { fileSystem } = await written();
   const refused = (error: unknown) => isRockpoolError(error, "FAILED_PRECONDITION");
-  await assert.rejects(repair(fileSystem, LAST), refused);
+  await assert.rejects(repair(fileSystem, LAST - 1), refused);
+  assert.equal(rewoundMsOf(fileSystem, FOLDER), 0);
+  assert.deepEqual(await repair(fileSystem, LAST), { lastIndex: LAST, keptFiles: [] });
+  assert.ok(rewoundMsOf(fileSystem, FOLDER) > 0);
   await assert.rejects(repair(new MemoryFileSystem(), 0), refused);
   const unlock = fileSystem.lockSync(`${FOLDER}/lock`, {
     subject: "x",

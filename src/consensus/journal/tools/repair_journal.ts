@@ -1,6 +1,7 @@
 /**
  * Gives up the unreadable entries of a journal for good. It is the last resort of an operator who
- * has neither peers nor a backup.
+ * has neither peers nor a backup. The loss is noted in the folder, also for an undamaged log, which
+ * may be an old copy.
  *
  * The damaged files stay in the folder under other names. The readable part of the log remains; a
  * promise to fetch the rest from peers is dropped. Term and vote stay, so that no vote is given
@@ -23,6 +24,7 @@ import type { WalFailure } from "../log/wal_failure.ts";
 import type { WalEvent } from "../log/wal_options.ts";
 import { type RecoveredWal, type RecoveryOptions, recoverWal } from "../log/wal_recovery.ts";
 import { pathOfSegment } from "../log/wal_scan.ts";
+import { noteRewind } from "../members/journal_folder.ts";
 import { ownerOfFolder } from "./inspect_journal.ts";
 
 const COPY_BYTES = 1024 * 1024;
@@ -47,8 +49,8 @@ export type RepairResult = {
 };
 
 /**
- * @throws RockpoolError FAILED_PRECONDITION when nothing is damaged, or the last readable entry is
- * not the one that the operator named; UNAVAILABLE when a running master has the folder open
+ * @throws RockpoolError FAILED_PRECONDITION when the last readable entry is not the one that the
+ * operator named; UNAVAILABLE when a running master has the folder open
  */
 export async function repairJournal(options: RepairOptions): Promise<RepairResult> {
   const { fileSystem, folder } = options;
@@ -67,7 +69,6 @@ export async function repairJournal(options: RepairOptions): Promise<RepairResul
 async function repairLocked(options: RepairOptions): Promise<RepairResult> {
   const { fileSystem, folder, acceptLossAfter } = options;
   const recovery = await recoveryOf(options);
-  checkIsWrong(recovery);
   const accepting = { ...recovery, isLossAccepted: true };
   const recovered = recoverWal(accepting);
   const { lastIndex } = recovered.index;
@@ -77,6 +78,7 @@ async function repairLocked(options: RepairOptions): Promise<RepairResult> {
       `The journal in ${folder} can be read through entry ${lastIndex}, not ${acceptLossAfter}`,
       `If all that comes after it may be lost, say so with \`--accept-loss-after ${lastIndex}\``,
     );
+  noteRewind(fileSystem, folder, options.clock.wallMs());
   const keptFiles = await keepDamaged(fileSystem, folder, recovered);
   const { promise: failed, resolve: onFailure } = deferred<WalFailure>();
   const wal = await openWal({
@@ -138,22 +140,6 @@ async function recoveryOf(options: RepairOptions): Promise<RecoveryOptions> {
     segmentBytes: options.segmentBytes ?? SEGMENT_BYTES,
     cacheBytesMax: 0,
   };
-}
-
-/** Refuses to repair a sound log, since that would only lose entries. */
-function checkIsWrong(recovery: RecoveryOptions): void {
-  try {
-    const { damage, mark } = recoverWal(recovery);
-    if (damage !== null || mark.promised !== null) return;
-  } catch (error) {
-    if (isRockpoolError(error, "DATA_LOSS")) return;
-    throw error;
-  }
-  throw new RockpoolError(
-    "FAILED_PRECONDITION",
-    `Nothing is wrong with the journal in ${recovery.folder}: there is nothing to repair`,
-    "Start the master",
-  );
 }
 
 /**

@@ -156,6 +156,8 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "settleRefusals":
     case "setUserQuota":
     case "skipIds":
+    case "suspend":
+    case "resume":
       return NONE;
     default:
       return unreachable(command);

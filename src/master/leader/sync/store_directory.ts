@@ -3,10 +3,10 @@
  * @module
  */
 
-import { missingDiskError } from "../../../ufs/missing_disk.ts";
 import { RockpoolError } from "../../../base/common/errors.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
 import { clusterMs, skewMsOf } from "../../../base/world/cluster_time.ts";
+import { missingDiskError } from "../../../ufs/missing_disk.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";

@@ -6,8 +6,6 @@
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
-import { canonicalLocation } from "../../../base/common/store_location.ts";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import {
   editsFor,
@@ -18,7 +16,6 @@ import {
 import { parseHostPort } from "../../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../../base/conf/master_keys.ts";
 import { whyIgnored } from "../../../base/conf/property_support.ts";
-import type { MountPoint } from "../../../client/file_status.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
@@ -67,18 +64,6 @@ function unknownMasters(nodes: readonly NodeConfiguration[]): string[] {
   });
 }
 
-/** Masters whose configuration names another store for the root than the journal, which counts. */
-function otherRoot(nodes: readonly NodeConfiguration[], mounts: readonly MountPoint[]): string[] {
-  const { key } = MasterKeys.rootUfs;
-  const used = mounts.find(({ path }) => path === "/")?.ufsUri;
-  return nodes.flatMap(({ kind, address, properties }) => {
-    const named = properties.get(key)?.value ?? null;
-    if (kind !== "master" || named === null || used === undefined) return [];
-    if (isDeepStrictEqual(canonicalLocation(named), canonicalLocation(used))) return [];
-    return `${key}=${named} has no effect: the cluster writes and removes in ${used}, as its journal says (${address})`;
-  });
-}
-
 /** Properties that are set on a process and have no effect there. */
 function ignored(nodes: readonly NodeConfiguration[]): string[] {
   const where = new Map<string, string[]>();
@@ -110,7 +95,6 @@ async function configuration(session: Session): Promise<void> {
   if (lines.length === 0) lines.push("No server-side configuration errors or warnings.");
   lines.push(
     ...gaps,
-    ...otherRoot(nodes, await files.getMountTable()),
     ...ignored(nodes),
     ...session.loaded().warnings,
     ...(await silent(session, nodes)),

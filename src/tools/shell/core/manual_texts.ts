@@ -336,6 +336,13 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
     ],
     seeAlso: ["fsadmin report", "fsadmin dropChanges"],
   },
+  "fsadmin resume": {
+    description: [
+      "Restored or repaired metadata can have TTLs that were removed since. Those that have ended delete their files at once, so review them first: `fs ls -R --format json /` shows `ttlMs` and `ttlAction`.",
+    ],
+    examples: [["fsadmin resume", "ends the suspension"]],
+    seeAlso: ["fs unsetTtl", "fsadmin doctor"],
+  },
   "fsadmin drain": {
     examples: [["fsadmin drain --timeout 5min", "exits with 0 once nothing waits for a store"]],
     seeAlso: ["fs persist", "fsadmin report"],
@@ -408,7 +415,8 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "journal repair": {
     description: [
-      "A shared journal has no second copy to repair it from. For such a journal, the command prints instructions, changes nothing, and its exit code is 255.",
+      "Run it also on an undamaged journal that is an old copy. The masters then suspend old TTLs until `fsadmin resume`, and end the writes that were under way.",
+      "In a damaged shared journal, the command only notes the loss. It prints the objects to move away, and its exit code is 255.",
     ],
     examples: [["journal repair --accept-loss-after 1000", "gives up all entries after 1000"]],
     seeAlso: ["journal verify"],

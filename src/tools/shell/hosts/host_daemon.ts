@@ -57,8 +57,6 @@ const STOP_WITHIN_MS = 120_000;
 const LOOK_AT_RESTORE_EVERY_MS = 500;
 /** A leader starts a restore within this time. */
 const STANDBY_AFTER_MS = 3000;
-const OTHER_ROOT =
-  "the restored cluster writes and removes in the under store of the backup's root, not in that of alluxio.master.mount.table.root.ufs. `fs mount` shows it";
 
 /** Where each daemon reports its health. */
 const WEB = {
@@ -215,7 +213,6 @@ export class HostDaemon {
       if (done !== undefined) {
         for (const [, line] of text.matchAll(/(left behind in Alluxio: .*)/g))
           await say(this.#console, `Warning: ${line}`);
-        if (text.includes("rootUfsDiffers")) await say(this.#console, `Warning: ${OTHER_ROOT}`);
         return say(this.#console, done);
       }
       const why = /backup is not restored: .*/.exec(text)?.[0] ?? (ended() && `master ${ended()}`);

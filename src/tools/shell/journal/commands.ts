@@ -35,7 +35,7 @@ export type RepairOutcome =
       readonly lastIndex: number;
       readonly keptFiles: readonly string[];
     }
-  /** Nothing was changed; the lines tell an administrator what to do. */
+  /** No entry was removed; the lines tell an administrator what to do. */
   | { readonly kind: "advice"; readonly lines: readonly string[] };
 
 /** Functions that the main program provides. A folder of null is the configured one. */
@@ -61,7 +61,7 @@ export type JournalToolParts = {
 
 /** Said whenever entries are given up. */
 export const OLD_TIMES_WARNING =
-  "Times to live that later entries removed or extended count again, and delete files in the under stores. Protect these before the start: see docs/runbook/recovery.md";
+  "Later entries may have removed or extended TTLs, so old ones delete nothing until `bin/rockpool fsadmin resume`: see docs/runbook/recovery.md";
 
 const INPUT: FlagSpec = {
   names: ["input-dir", "inputDir"],
@@ -177,7 +177,7 @@ export function journalToolCommands(parts: JournalToolParts): CommandTable {
     repair: {
       usage: "--accept-loss-after <n> [-input-dir <place>]",
       summary:
-        "Permanently deletes all entries after the given one, for a journal with damaged entries that no other master has. The damaged files are kept under another name. For a shared journal, it only prints instructions.",
+        "Permanently deletes all entries after the given one, for a journal with damaged entries that no other master has. The damaged files are kept under another name. For a shared journal, it prints instructions.",
       flags: [
         { names: ["accept-loss-after"], value: "n", help: "the last entry that is kept" },
         INPUT,

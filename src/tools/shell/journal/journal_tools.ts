@@ -21,12 +21,7 @@ import { repairJournal } from "../../../consensus/journal/tools/repair_journal.t
 import { verifyJournal } from "../../../consensus/journal/tools/verify_journal.ts";
 import type { JournalToolParts, ReadEntry, VerifyOutcome } from "./commands.ts";
 import { commandsOf, textOf } from "./entry_text.ts";
-import {
-  adviceForShared,
-  isSharedJournal,
-  readShared,
-  verifyShared,
-} from "./shared_journal_tools.ts";
+import { isSharedJournal, readShared, repairShared, verifyShared } from "./shared_journal_tools.ts";
 
 function folderOf(configuration: Configuration, given: string | null): string {
   const folder = given ?? configuration.get(MasterKeys.journalFolder);
@@ -118,10 +113,7 @@ export const journalTools: JournalToolParts = {
   },
   async repair(configuration, given, acceptLossAfter) {
     if (isSharedJournal(configuration, given))
-      return {
-        kind: "advice",
-        lines: await adviceForShared(configuration, given, acceptLossAfter),
-      };
+      return repairShared(configuration, given, acceptLossAfter);
     const repaired = await repairJournal({
       folder: folderOf(configuration, given),
       crc32c,

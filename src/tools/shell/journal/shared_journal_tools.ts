@@ -1,6 +1,6 @@
 /**
- * Inspects a shared journal on its store, for the command line. Changes nothing, so masters may run
- * meanwhile.
+ * Inspects a shared journal on its store, for the command line. Changes no entry, so masters may
+ * run meanwhile.
  *
  * It reports damage, and what an administrator can do about it.
  * @module
@@ -20,6 +20,7 @@ import { isFormatted } from "../../../consensus/journal/tools/journal_format.ts"
 import type { Entry } from "../../../consensus/raft/messages.ts";
 import {
   IDENTITY_NAME,
+  noteRewind,
   readIdentity,
   type SharedIdentity,
 } from "../../../consensus/ufs_journal/identity.ts";
@@ -29,7 +30,12 @@ import { LogWalk } from "../../../consensus/ufs_journal/log_walk.ts";
 import { verifyLog } from "../../../consensus/ufs_journal/verify_log.ts";
 import { journalStoreOptions, openLogStore } from "../../../ufs/configured/log_stores.ts";
 import type { LogStore } from "../../../ufs/log_store.ts";
-import { OLD_TIMES_WARNING, type ReadEntry, type VerifyOutcome } from "./commands.ts";
+import {
+  OLD_TIMES_WARNING,
+  type ReadEntry,
+  type RepairOutcome,
+  type VerifyOutcome,
+} from "./commands.ts";
 import { commandsOf, plainText, textOf } from "./entry_text.ts";
 
 const KINDS = Object.fromEntries(Object.entries(ENTRY_KINDS).map(([name, kind]) => [kind, name]));
@@ -176,20 +182,34 @@ function* entriesOf(object: LogObject, name: string): Generator<ReadEntry> {
 // — repair —
 
 /**
- * Instructions for an administrator to repair the journal by hand, since there is only one copy.
- * Changes nothing.
+ * Notes a loss that an administrator accepts. A damaged journal is then cut by hand, by the
+ * returned instructions, since there is only one copy.
  */
-export async function adviceForShared(
+export async function repairShared(
   configuration: Configuration,
   given: string | null,
   acceptLossAfter: number,
-): Promise<readonly string[]> {
+): Promise<RepairOutcome> {
   const { store, identity } = await open(configuration, given);
   const cut = await cutBehind({ store, identity, crc32c });
-  const { uri } = store;
-  const lone = `The journal ${uri} lies once, for all masters: no other master can mend it, and this command changes nothing there.`;
+  const isAccepted = acceptLossAfter === cut.readableTo && cut.kind !== "impossible";
+  if (isAccepted) await noteRewind(store, identity, Date.now());
+  if (isAccepted && cut.damage === null)
+    return { kind: "repaired", lastIndex: cut.readableTo, keptFiles: [] };
+  return { kind: "advice", lines: adviceOn(cut, store.uri, acceptLossAfter) };
+}
+
+function adviceOn(
+  cut: Awaited<ReturnType<typeof cutBehind>>,
+  uri: string,
+  acceptLossAfter: number,
+): readonly string[] {
+  const lone = `The journal ${uri} lies once, for all masters: no other master can mend it, and this command removes nothing there.`;
   if (cut.damage === null)
-    return [lone, `Nothing is wrong with it: it ends with entry ${cut.readableTo}.`];
+    return [
+      lone,
+      `Nothing is wrong with it: it ends with entry ${cut.readableTo}. If it is an old copy, say so with \`--accept-loss-after ${cut.readableTo}\`.`,
+    ];
   const lines = [
     lone,
     cut.damage,
@@ -213,8 +233,7 @@ export async function adviceForShared(
     ...(more > 0
       ? [`       and ${more} more: every object of these folders with a later name`]
       : []),
-    `  3. On each master, also those that are down, move the files of ${MasterKeys.metastoreDir.key} away.`,
-    "  4. Start the masters.",
+    "  3. Start the masters.",
     OLD_TIMES_WARNING,
   ];
 }
