@@ -139,7 +139,7 @@ describe("backup and restore of a cluster", () => {
 
   test("formatted masters begin with a backup: the digest is the same on all, and files are read", async () => {
     const said = await run(cluster, "local", "start", "--dir", cluster.dir, `-D${KEY}=${file}`);
-    assert.match(said, /Warning: a restored cluster writes and removes in the under stores that/);
+    assert.match(said, /Warning: after a restore, old TTLs remove nothing/);
     const restored = /Restored \d+ entries from backup file=\S+ digest=([0-9a-f]{64})/g;
     await cluster.until("it is restored", () => digestOf(restored) !== "");
     assert.equal(digestOf(restored), backedUp);
@@ -167,6 +167,9 @@ describe("backup and restore of a cluster", () => {
       assert.equal(content, `${i} ${CONTENT}`);
     }
     assert.equal(Buffer.from(await files.readFile("/mounted/f")).toString(), CONTENT);
+    await assert.rejects(files.writeFile("/mounted/new", "new"), /comes from a backup/);
+    assert.match((await cluster.cli("fsadmin", "doctor")).stdout, /are read-only: \/mounted/);
+    await run(cluster, "fsadmin", "resume");
     await files.writeFile("/mounted/new", "new", { writeType: "THROUGH" });
     assert.equal(readFileSync(join(other, "new"), "utf8"), "new");
     await files.writeFile("/files/new", "new");

@@ -256,10 +256,11 @@ describe("masters with ZooKeeper", { skip: why === null ? false : `NOT RUN: ${wh
       assert.ok(file !== undefined);
       return join(files, file);
     };
+    const root = `alluxio.master.mount.table.root.ufs=${join(cluster.dir, "underFSStorage")}`;
     const embedded = await LocalCluster.start({
       masters: 3,
       workers: 1,
-      definitions: [`alluxio.master.journal.init.from.backup=${await backup(cluster)}`],
+      definitions: [root, `alluxio.master.journal.init.from.backup=${await backup(cluster)}`],
     });
     try {
       const { stdout } = await embedded.cli("fs", "ls", "/");
@@ -270,6 +271,7 @@ describe("masters with ZooKeeper", { skip: why === null ? false : `NOT RUN: ${wh
         masters: 2,
         workers: 1,
         definitions: [
+          root,
           "alluxio.zookeeper.enabled=true",
           `alluxio.zookeeper.address=${zookeeper.connectString}`,
           "alluxio.zookeeper.election.path=/second/election",

@@ -84,7 +84,7 @@ function quotaLine(cluster: LocalCluster): string {
 function restoreWarning({ definitions }: LocalCluster): string[] {
   if (!definitions.some((one) => one.startsWith(`${MasterKeys.initFromBackup.key}=`))) return [];
   return [
-    "Warning: a restored cluster writes and removes in the under stores that its backup names. `fs mount` lists them.",
+    "Warning: after a restore, old TTLs remove nothing and the backup's mounts are read-only, until `fsadmin resume`.",
   ];
 }
 
