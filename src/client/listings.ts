@@ -26,7 +26,7 @@ export async function* listStatus(
   wanted: ListOptions & Synced,
   signal: Signal,
 ): AsyncGenerator<FileStatus> {
-  const { isRecursive = false, isStrict = isRecursive, loadMetadata = "ONCE", startAfter } = wanted;
+  const { isRecursive = false, isStrict, loadMetadata = "ONCE", startAfter } = wanted;
   const options = {
     recursive: isRecursive,
     isStrict,
@@ -77,6 +77,7 @@ export function listPages(
 ): AsyncGenerator<readonly FileStatus[]> {
   const options = {
     loadMetadataType: LoadMetadataPType[loadMetadata],
+    isStrict: paging.isStrict,
     commonOptions: { syncIntervalMs: paging.syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
   };

@@ -195,7 +195,7 @@ export type ListOptions = CallOptions & {
   /**
    * Throws after the last entry if something was left out: PERMISSION_DENIED for directories that
    * the user may not list, FAILED_PRECONDITION for entries of an under store that no path can name.
-   * Default: as `isRecursive`. Listings in pages (`startAfter`) are not checked.
+   * In pages, the error takes the place of one. Default: true.
    */
   readonly isStrict?: boolean;
   /**
@@ -208,7 +208,7 @@ export type ListOptions = CallOptions & {
   readonly loadMetadata?: LoadMetadata;
 };
 
-export type ListPagesOptions = Omit<ListOptions, "isRecursive" | "isStrict"> &
+export type ListPagesOptions = Omit<ListOptions, "isRecursive"> &
   Pick<StatusOptions, "syncIntervalMs"> & {
     /** Most entries of a page. Default: 1000. */
     readonly pageEntries?: number;

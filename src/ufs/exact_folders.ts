@@ -3,8 +3,9 @@
  * trusts for a while that a name is missing.
  * @module
  */
-import { statfs } from "node:fs/promises";
+
 import { BoundedMap } from "../base/common/bounded_map.ts";
+import { statfs } from "./local/local_fs.ts";
 
 /** Another disk may be mounted there. */
 const KNOWN_MS = 1000;

@@ -56,12 +56,14 @@ export async function mockProvider(
     const request = { url: new URL(incoming.url ?? "", origin), headers: incoming.headers, form };
     requests.push(request);
     const body = answer(request);
+    const json = JSON.stringify(body);
     response.writeHead("error" in body ? 400 : 200, {
       "content-type": "application/json",
+      "content-length": Buffer.byteLength(json),
       "metadata-flavor": "Google",
       "x-ms-request-id": "1",
     });
-    response.end(JSON.stringify(body));
+    response.end(json);
   });
   t.after(() => {
     server.closeAllConnections();

@@ -17,10 +17,10 @@
  * @module
  */
 import { constants } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, readlink, unlink } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { codeOf, isRockpoolError, messageOf } from "../base/common/errors.ts";
 import { lockFolderAt } from "../base/world/folder_lock.ts";
+import { type FileHandle, mkdir, open, readdir, readlink, unlink } from "./local/local_fs.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /**

@@ -27,6 +27,8 @@ export type UfsStatus = {
    * Changes whenever the content may have changed. An etag, or time of change, length and inode.
    */
   readonly fingerprint: string;
+  /** Set for a symbolic link that is not shown as its target. */
+  readonly linkTarget?: Uint8Array;
 };
 
 /**
@@ -371,8 +373,8 @@ export type Capabilities = {
 export interface Paging {
   /**
    * Like `list`, for directories of any size: passes the children in pieces, in any order, and
-   * waits for `take` before it reads the next. If a file and a directory have the same name, the
-   * file comes first.
+   * waits for `take` before it reads the next. What no path can reach comes under a name with a
+   * slash.
    * @returns false when the path is not a directory, or no longer after some pieces
    */
   listInPieces(path: string, take: TakePiece): Promise<boolean>;

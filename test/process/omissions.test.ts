@@ -13,7 +13,8 @@ import { LocalCluster } from "./local_cluster.ts";
 
 let cluster: LocalCluster;
 let store = "";
-const latin1 = () => Buffer.concat([Buffer.from(`${store}/odd/caf`), Buffer.of(0xe9)]);
+/** With its escapes, this name has over 255 bytes. */
+const latin1 = () => Buffer.concat([Buffer.from(`${store}/odd/caf`), Buffer.alloc(50, 0xe9)]);
 
 before(async () => {
   cluster = await LocalCluster.start({ masters: 1, workers: 1 });
@@ -34,8 +35,8 @@ async function incomplete(named: RegExp, ...words: readonly string[]): Promise<s
   return stdout;
 }
 
-test("a name that is not UTF-8 is named, also by the next leader, until it is gone", async () => {
-  const named = /\/lake\/odd: "caf\ufffd" in its under store is not UTF-8/;
+test("a name that no path can have is named, also by the next leader, until it is gone", async () => {
+  const named = /\/lake\/odd: "caf\ufffd%E9.*" in its under store is not UTF-8/;
   assert.match(await incomplete(named, "ls", "/lake/odd"), /\/lake\/odd\/file/);
   assert.equal(await incomplete(named, "cat", "/lake/odd/*"), "12345");
   await incomplete(named, "cat", "/lake/odd/caf*");

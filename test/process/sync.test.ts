@@ -90,11 +90,12 @@ describe("changes in the under store", () => {
     writeFileSync(Buffer.from(`${store}/odd/a\xff`, "latin1"), "not UTF-8");
     writeFileSync(`${store}/odd/e\ufffd`, "of others");
     for (const path of paths) await files.getStatus(path, { syncIntervalMs: 0 });
-    const listed = ["a", "b", "e"].map((name) => `/odd/${name}\ufffd`);
-    const { stdout, stderr } = await cluster.cli("fs", "ls", "-f", "/odd");
-    assert.deepEqual(namesIn(stdout), listed);
-    assert.match(stderr, /incomplete.*"d\ufffd"/s);
-    await assert.rejects(files.delete("/odd", { isRecursive: true }), /not in sync/);
+    const listed = ["a\ufffd", "a\ufffd%FF", "b\ufffd", "d\ufffd%FF", "e\ufffd"];
+    assert.deepEqual(
+      namesIn(await run("ls", "-f", "/odd")),
+      listed.map((name) => `/odd/${name}`),
+    );
+    assert.equal(await run("cat", "/odd/d\ufffd%FF"), "not UTF-8");
     for (const path of paths) assert.equal(await run("cat", path), "kept");
   });
 

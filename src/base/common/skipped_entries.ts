@@ -18,7 +18,7 @@ export function parseSkipped(value: Uint8Array | undefined): Skipped {
   return /^\d{1,15}$/.test(count) ? { count: Number(count), names } : NONE;
 }
 
-/** Whether this error of a strict listing names the entries that were left out. */
+/** Whether this error of a listing names the entries that were left out. */
 export function namesOmissions(error: unknown): error is RockpoolError {
   return isRockpoolError(error) && error.reason === "ENTRIES_OMITTED";
 }

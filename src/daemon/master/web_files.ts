@@ -98,6 +98,7 @@ export class WebFiles implements FileBrowser {
         offset: offset === 0 ? { kind: "start" } : { kind: "skip", count: offset },
         batchSize: Math.max(1, limit),
         prefix: "",
+        isStrict: false, // an operator must find the other entries
       },
     );
     const entries = fileInfos.slice(0, limit).map(fileEntry);

@@ -68,7 +68,7 @@ export async function copyTree(
     );
   if (options.isOverwrite) await refuseOverlap(files, from, to);
   await files.createDirectory(to, { ...STAYS, allowExists: true, mode: source.mode });
-  for await (const child of files.listStatus(from, { isStrict: true }))
+  for await (const child of files.listStatus(from))
     if (!child.name.startsWith(HIDDEN))
       await copyTree(files, child.path, `${to}/${child.name}`, options);
 }

@@ -64,7 +64,7 @@ type Freshness = Pick<StatusOptions, "loadMetadata"> & {
  */
 export const COMPARED: Freshness = { loadMetadata: "ALWAYS" };
 /** A listing that does not ask the under store, and is seldom read beyond its first entry. */
-const KNOWN: ListPagesOptions = { ...AS_KNOWN, pageEntries: 4 };
+const KNOWN: ListPagesOptions = { ...AS_KNOWN, pageEntries: 4, isStrict: false };
 
 export type StoredObject = Version & {
   readonly key: string;
@@ -484,7 +484,7 @@ export class Objects {
 
   /** The directories of the root that S3 shows as buckets, by name. */
   async *buckets(startAfter: string): AsyncGenerator<FileStatus> {
-    for await (const status of this.files.listStatus("/", { startAfter }))
+    for await (const status of this.files.listStatus("/", { startAfter, isStrict: false }))
       if (status.isDirectory && !status.name.startsWith(".")) yield status;
   }
 

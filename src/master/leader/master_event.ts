@@ -40,8 +40,6 @@ export type NamespaceEvent =
    * once a minute.
    */
   | { readonly kind: "syncFailed"; readonly path: Path; readonly message: string }
-  /** A listing left out names or closed directories, and ended without an error. */
-  | { readonly kind: "listingIncomplete"; readonly user: string; readonly message: string }
   | { readonly kind: "mounted"; readonly path: Path; readonly ufsUri: string }
   | { readonly kind: "unmounted"; readonly path: Path }
   | { readonly kind: "metadataDiscarded"; readonly path: Path; readonly message: string }

@@ -370,11 +370,11 @@ test("a permanent refusal is reported and kept, and blocks no other change", asy
   assert.deepEqual(await next.storeChanges.settle(ids, false), ids);
 });
 
-test("names that no path can have are left out of a listing and reported", async () => {
+test("a name that is not UTF-8 is listed with escapes", async () => {
   const { put, root: path, ...fixture } = createMaster();
   put("ok");
   writeFileSync(Buffer.concat([Buffer.from(`${path}/bad-`), Buffer.from([0xff, 0xfe])]), "x");
-  assert.deepEqual(await list(fixture, "/"), ["/ok"]);
+  assert.deepEqual(await list(fixture, "/"), ["/bad-\ufffd%FF\ufffd%FE", "/ok"]);
 });
 
 test("an operation that is proposed twice at the same time is applied once", async () => {

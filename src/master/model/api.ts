@@ -336,7 +336,7 @@ export type SetAclOptions = {
 export type ListOptions = {
   readonly isRecursive: boolean;
   readonly loadMetadata: LoadMetadata;
-  /** Whether a listing in one stream ends with an error when it has left something out. */
+  /** Whether it fails when it has left something out. Default: true. */
   readonly isStrict?: boolean;
   /** False for a listing that only loads, and whose entries no user gets. */
   readonly isShown?: boolean;

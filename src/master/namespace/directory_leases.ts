@@ -13,6 +13,7 @@ import { targetOf } from "../model/inode_tree.ts";
 import { childNow, type Listed } from "../model/listing.ts";
 import { nodeIdOf } from "../model/node_index.ts";
 import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
+import { SkippedNames } from "../model/skipped_names.ts";
 import { coveredOf, grantsOf, leasedChildren } from "./leased_children.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
@@ -53,6 +54,7 @@ export class DirectoryLeases {
     const found = this.#listable(call, path);
     if (found === null) return REFUSED;
     const { inode, chain } = found;
+    if (SkippedNames.of(inode).count > 0) return REFUSED;
     const freshMs = Math.min(LEASE_MS, loader.freshForMs(found, freshnessFor(call)));
     const windowMs = window?.remainingMs() ?? 0;
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;

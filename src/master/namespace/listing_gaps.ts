@@ -1,6 +1,6 @@
 /**
- * Collects the directories and names that a listing leaves out. A strict listing ends with an error
- * that names them, so that nobody takes its entries for all. Other listings are logged.
+ * Collects the directories and names that a listing leaves out. The listing ends with an error
+ * that names them, so that nobody takes its entries for all.
  * @module
  */
 import { RockpoolError } from "../../base/common/errors.ts";
@@ -10,6 +10,13 @@ import type { ListingParts } from "../model/listing.ts";
 import { SkippedNames } from "../model/skipped_names.ts";
 
 const NAMED_MAX = 10;
+
+/** See s3_children.ts for the names with a slash. */
+function reasonFor(name: string): string {
+  if (name === "./") return "is the marker of this directory, and has bytes";
+  if (/.\/$/.test(name)) return "has the name of an object";
+  return "is not UTF-8, no valid name, or too large";
+}
 
 export class ListingGaps {
   readonly #view: ListingParts["view"];
@@ -35,16 +42,15 @@ export class ListingGaps {
         parts.onLeft?.(id);
         const { count, names } = SkippedNames.of(this.#view.inode(id) ?? { xattr: {} });
         this.#skippedCount += count;
-        for (const name of names)
-          this.#name(id, `"${name}" in its under store is not UTF-8, no valid name, or too large`);
+        for (const name of names) this.#name(id, `"${name}" in its under store ${reasonFor(name)}`);
       },
     };
   }
 
-  /** PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION; null without gaps. */
-  errorOf(top: string): RockpoolError | null {
+  /** @throws RockpoolError PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION */
+  requireNone(top: string): void {
     const count = this.#closedCount + this.#skippedCount;
-    if (count === 0) return null;
+    if (count === 0) return;
     const more = count > this.#lines.length ? [`… and ${count - this.#lines.length} more`] : [];
     const lines = [
       `The listing of ${visible(top)} is incomplete. Left out:`,
@@ -52,7 +58,7 @@ export class ListingGaps {
       ...more,
     ];
     const isDenied = this.#closedCount > 0;
-    return new RockpoolError(
+    throw new RockpoolError(
       isDenied ? "PERMISSION_DENIED" : "FAILED_PRECONDITION",
       lines.join("\n  "),
       isDenied

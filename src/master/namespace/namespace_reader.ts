@@ -6,7 +6,6 @@
  * @module
  */
 
-import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { LIST_BATCH } from "../../base/common/limits.ts";
@@ -66,9 +65,6 @@ import { type FollowingParts, followLink, followLinks } from "./posix/followed_l
 const SPACE_WAIT_MS = 3000;
 /** Directories that may be replaced during one listing. */
 const REPLACED_MAX = 100;
-/** Clients repeat their listings, so the same gaps are logged only once in this time. */
-const GAPS_LOG_INTERVAL_MS = 600_000;
-const LOGGED_GAPS_MAX = 1000;
 const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
 type NamespaceReaderParts = LeaderParts & {
@@ -89,7 +85,6 @@ export type NamespaceParts = CallParts & {
 export class NamespaceReader {
   readonly #parts: NamespaceReaderParts;
   readonly #places: BlockPlaces;
-  readonly #gapsLoggedMs = new BoundedMap<string, number>(LOGGED_GAPS_MAX);
 
   constructor(parts: NamespaceReaderParts) {
     this.#parts = parts;
@@ -170,7 +165,7 @@ export class NamespaceReader {
   async *listStatus(
     call: Call,
     path: Path,
-    { isRecursive, loadMetadata, isStrict = false, isShown = true }: ListOptions,
+    { isRecursive, loadMetadata, isStrict = true, isShown = true }: ListOptions,
   ): AsyncGenerator<readonly FileInfo[]> {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file") {
@@ -200,18 +195,7 @@ export class NamespaceReader {
       evictions.end();
     }
     refusals.end();
-    const incomplete = gaps.errorOf(path);
-    if (incomplete === null) return;
-    if (isStrict) throw incomplete;
-    this.#logGaps(call, incomplete);
-  }
-
-  #logGaps({ principal: { user } }: Call, { message }: RockpoolError): void {
-    const key = `${user}\0${message}`;
-    const nowMs = this.#parts.world.clock.monotonicMs();
-    if (nowMs - (this.#gapsLoggedMs.get(key) ?? -Infinity) < GAPS_LOG_INTERVAL_MS) return;
-    this.#gapsLoggedMs.set(key, nowMs);
-    this.#parts.onEvent({ kind: "listingIncomplete", user, message });
+    if (isStrict) gaps.requireNone(path);
   }
 
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
@@ -373,8 +357,7 @@ export class NamespaceReader {
       }
       if (found.length > batchSize) break;
     }
-    const incomplete = gaps.errorOf(path);
-    if (incomplete !== null) this.#logGaps(call, incomplete);
+    if (options.isStrict !== false) gaps.requireNone(path);
     this.#parts.shown.noteListed(found.slice(0, batchSize));
     if (found.length <= batchSize && prefix === "") this.#parts.shown.noteListedToEnd(inode.id);
     const now = this.#parts.state.view.inode(inode.id);

@@ -168,8 +168,8 @@ function listOptions(options: ListStatusPOptions | undefined): ListOptions {
     options?.loadMetadataOnly === true && options.commonOptions?.syncIntervalMs === 0;
   return {
     isRecursive: options?.recursive ?? false,
-    ...(options?.loadMetadataOnly === true && { isShown: false }),
-    ...(options?.isStrict === true && { isStrict: true }),
+    ...(options?.loadMetadataOnly === true && { isShown: false, isStrict: false }),
+    ...(options?.isStrict === false && { isStrict: false }),
     loadMetadata: isForced ? "always" : loadMetadataFromWire(options?.loadMetadataType),
   };
 }

@@ -64,7 +64,9 @@ function conditionOf(replaces: Replaces) {
   return replaces === "nothing" ? { ifNoneMatch: "*" } : { ifMatch: `"${replaces.etag}"` };
 }
 
-const isMarker = (blob: Seen | null) => blob?.properties.metadata?.[FOLDER] === "true";
+/** A blob with bytes is a file, whatever its metadata says. */
+const isMarker = (blob: Seen | null) =>
+  blob?.properties.metadata?.[FOLDER] === "true" && !blob.properties.contentLength;
 
 /** Whether a write has failed since a blob has the name. */
 const isTaken = (error: unknown) =>
@@ -426,7 +428,7 @@ export class AzureBucket implements ObjectBucket {
         if (isCutCopy(copyStatus, isOurs)) await this.head(name);
         // It has no bytes yet, or none any more.
         if (copyStatus === "pending" || isCutCopy(copyStatus, isOurs)) continue;
-        const isFolder = metadataIn(one, FOLDER) === "true";
+        const isFolder = metadataIn(one, FOLDER) === "true" && !one.properties.contentLength;
         const object = {
           ...objectIn(one, isFolder ? `${name}/` : name),
           ...(name.endsWith("/") && { mayBeHidden: true }),
@@ -448,6 +450,7 @@ export class AzureBucket implements ObjectBucket {
       yield {
         objects: objects.filter(({ key }) => isBehind(key)),
         prefixes: prefixes.filter(isBehind),
+        isLast: next === null,
       };
     }
   }

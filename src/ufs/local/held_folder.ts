@@ -3,10 +3,10 @@
  * @module
  */
 import { constants, existsSync, readlinkSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
 import { codeOf } from "../../base/common/errors.ts";
 import { GroupSync } from "../../base/world/shared_calls.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { type FileHandle, open } from "./local_fs.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
 export const O_PATH = 0o10000000;

@@ -15,7 +15,7 @@
  * @module
  */
 
-import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { Mutex } from "../../base/world/concurrency.ts";
@@ -24,6 +24,7 @@ import { SharedCalls } from "../../base/world/shared_calls.ts";
 import { missingDiskError, NO_DISK } from "../missing_disk.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { mkdir, opendir, realpath, rename, stat } from "./local_fs.ts";
 import { identityOf } from "./local_listing.ts";
 import { isInside } from "./local_places.ts";
 

@@ -6,10 +6,11 @@
  * @module
  */
 import type { Stats } from "node:fs";
-import { lstat, readdir } from "node:fs/promises";
 import { basename } from "node:path";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
+import { escaped, unescaped } from "./escaped_names.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { lstat, readdir } from "./local_fs.ts";
 import type { StepCheck } from "./lost_calls.ts";
 
 const AT_ONCE = 8;
@@ -35,10 +36,10 @@ export async function findArrived(
     check();
     const stats = await lstat(path).catch(nullIfNowhere);
     if (stats === null) return;
-    if (hasArrived(path, stats, sinceMs)) found = path.toString();
+    if (hasArrived(path, stats, sinceMs)) found = escaped(path);
     else if (stats.isDirectory()) folders.push(path);
   };
-  await lookAt(Buffer.from(top));
+  await lookAt(unescaped(top));
   for (let at = folders.pop(); at !== undefined && found === null; at = folders.pop()) {
     const folder = at;
     const names = (await readdir(folder, "buffer").catch(nullIfNowhere)) ?? [];

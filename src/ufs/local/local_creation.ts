@@ -5,13 +5,13 @@
  */
 import { randomUUID } from "node:crypto";
 import { constants, fstatSync, type Stats } from "node:fs";
-import { chmod, chown, type FileHandle, lstat, open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../base/common/errors.ts";
 import type { TemporaryNotes } from "../temporary_files.ts";
 import { TEMPORARY_PREFIX, type UfsCreateOptions } from "../under_file_system.ts";
 import type { Accounts } from "./accounts.ts";
 import type { HeldFolder } from "./held_folder.ts";
+import { chmod, chown, type FileHandle, lstat, open } from "./local_fs.ts";
 import { changeInside } from "./local_places.ts";
 import type { UnfinishedFile } from "./local_writer.ts";
 import type { StepCheck } from "./lost_calls.ts";

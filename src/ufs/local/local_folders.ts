@@ -3,12 +3,12 @@
  * @module
  */
 import type { Stats } from "node:fs";
-import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { codeOf } from "../../base/common/errors.ts";
 import type { UfsConfirming } from "../under_file_system.ts";
 import { HeldNames, holdFolder } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { lstat, mkdir, readdir, rmdir, stat, unlink } from "./local_fs.ts";
 import { syncFolder } from "./local_places.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { PathLike, Stats } from "node:fs";
-import { statfs } from "node:fs/promises";
 import { type DeleteCondition, mayDelete } from "../version.ts";
+import { statfs } from "./local_fs.ts";
 import { versionOf } from "./local_reader.ts";
 
 /** By their magic numbers in statfs(2). */

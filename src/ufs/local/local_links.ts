@@ -1,15 +1,31 @@
 /**
- * Keeps deletes from passing a symbolic link of a local store. The namespace shows a link as its
- * target, so a program that removes a tree file by file would empty another one.
+ * The symbolic links of a local store. The namespace shows one that stays inside as its target.
  * @module
  */
-import { realpath } from "node:fs/promises";
-import { basename, dirname, join, relative } from "node:path";
+
+import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
+import { escaped, unescaped } from "./escaped_names.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { readlink, realpath } from "./local_fs.ts";
+import { isInside } from "./local_places.ts";
 
-/** The root itself may be a link. @throws RockpoolError PERMISSION_DENIED */
+/** A relative link that leaves the store is made absolute, or it would lead into another mount. */
+export async function linkTextOf(root: string, path: string): Promise<Uint8Array> {
+  const bytes = await readlink(path, "buffer");
+  const text = escaped(bytes);
+  if (isAbsolute(text)) return bytes;
+  const [realRoot, folder] = await Promise.all([realpath(root), realpath(dirname(path))]);
+  const end = resolve(folder, text);
+  return isInside(realRoot, end) ? bytes : unescaped(end);
+}
+
+/**
+ * Keeps a program that removes a tree file by file from emptying another one. The root itself may
+ * be a link.
+ * @throws RockpoolError PERMISSION_DENIED
+ */
 export async function requireNoLinkAbove(root: string, path: string): Promise<void> {
   const folder = dirname(path);
   if (folder === root || path.includes(`/${TEMPORARY_PREFIX}`)) return;

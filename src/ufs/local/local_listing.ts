@@ -2,12 +2,14 @@
  * Lists a local folder of any size: reads and sorts its names, then looks at them piece by piece.
  * @module
  */
-import { opendir, stat } from "node:fs/promises";
+
 import { basename, join } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
 import { SortedNames } from "../sorted_names.ts";
 import { type TakePiece, TEMPORARY_PREFIX, type UfsStatus } from "../under_file_system.ts";
+import { hasEscapes } from "./escaped_names.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { openNames, stat } from "./local_fs.ts";
 
 /** Status calls of one listing that run at a time. */
 const STATUS_BATCH = 64;
@@ -31,12 +33,11 @@ export async function identityOf(folder: string): Promise<string | null> {
 
 /** Null when there is no such folder. */
 async function namesIn(store: ListedStore, folder: string): Promise<SortedNames | null> {
-  const entries = await opendir(folder, { bufferSize: LIST_PIECE }).catch(nullIfNowhere);
+  const entries = await openNames(folder, LIST_PIECE).catch(nullIfNowhere);
   if (entries === null) return null;
   const names = new SortedNames();
   let isEmpty = true;
-  // The loop closes `entries`, also after an error.
-  for await (const { name } of entries) {
+  for await (const name of entries) {
     if (name.startsWith(TEMPORARY_PREFIX)) continue;
     names.add(name);
     isEmpty = false;
@@ -46,11 +47,11 @@ async function namesIn(store: ListedStore, folder: string): Promise<SortedNames 
 }
 
 /**
- * Node shows bytes that are not UTF-8 as U+FFFD, and finds nothing by such a name. It is listed all
- * the same, as buckets list it, so that the masters can report it.
+ * Nothing is found by a name that only looks like an escaped one. It is listed all the same, so
+ * that the masters can report it.
  */
 function garbledStatus(name: string): UfsStatus | null {
-  if (!name.includes("\ufffd")) return null;
+  if (!hasEscapes(name)) return null;
   return {
     name,
     isDirectory: false,

@@ -8,11 +8,11 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import type { BigIntStats } from "node:fs";
-import { link, lstat, rename, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../base/common/errors.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";
+import { link, lstat, rename, unlink } from "./local_fs.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
 
 /** Errors of a folder that takes no further name. */

@@ -3,9 +3,15 @@
  * and never follows a link that they place out of the under store.
  * @module
  */
-import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type BigIntStats, constants, type Dirent, type Stats } from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
+import { codeOf, RockpoolError } from "../../base/common/errors.ts";
+import type { TreeEntry, TreeStore } from "../known_tree.ts";
+import { type Confirm, nameTaken, TEMPORARY_PREFIX, type UfsMoving } from "../under_file_system.ts";
+import { escaped, unescaped } from "./escaped_names.ts";
+import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
+import { leadsNowhere, nullIfNowhere, translated } from "./local_errors.ts";
 import {
   link,
   lstat,
@@ -17,13 +23,7 @@ import {
   rmdir,
   stat,
   unlink,
-} from "node:fs/promises";
-import { basename, dirname, join, relative } from "node:path";
-import { codeOf, RockpoolError } from "../../base/common/errors.ts";
-import type { TreeEntry, TreeStore } from "../known_tree.ts";
-import { type Confirm, nameTaken, TEMPORARY_PREFIX, type UfsMoving } from "../under_file_system.ts";
-import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
-import { leadsNowhere, nullIfNowhere, translated } from "./local_errors.ts";
+} from "./local_fs.ts";
 import { meetsCondition } from "./local_inodes.ts";
 import { dropHiddenName, dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
@@ -312,7 +312,7 @@ function claimTimeMs(from: string): number {
 }
 
 function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {
-  if (!isUtf8(entry.name)) return "other";
+  if (!unescaped(escaped(entry.name)).equals(entry.name)) return "other";
   if (entry.isDirectory()) return "directory";
   if (entry.isSymbolicLink()) return "link";
   return entry.isFile() ? "file" : "other";
@@ -322,14 +322,14 @@ export const localTree = (names: HeldNames, check: StepCheck, confirm?: Confirm)
   async entries(path) {
     try {
       const entries = await readdir(path, { withFileTypes: true, encoding: "buffer" });
-      return entries.map((entry) => ({ name: entry.name.toString(), kind: kindOf(entry) }));
+      return entries.map((entry) => ({ name: escaped(entry.name), kind: kindOf(entry) }));
     } catch (error) {
       if (leadsNowhere(error)) return null;
       throw error;
     }
   },
   async removeFile(path, condition) {
-    const isGone = await names.at(Buffer.from(path), async (held) => {
+    const isGone = await names.at(unescaped(path), async (held) => {
       if (condition !== undefined) {
         const stats = await lstat(held).catch(nullIfNowhere);
         // A link has no bytes to lose.

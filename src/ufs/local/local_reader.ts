@@ -4,11 +4,11 @@
  */
 
 import { constants, type Stats } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import { SingleFlight } from "../../base/world/concurrency.ts";
 import type { UfsReader } from "../under_file_system.ts";
 import { told } from "./local_errors.ts";
+import { type FileHandle, open } from "./local_fs.ts";
 import type { StoreLimiter } from "./store_limiter.ts";
 
 /** Longer than one write(2), of 2 GiB at most, takes on a slow disk. */

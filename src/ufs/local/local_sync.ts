@@ -3,12 +3,12 @@
  * @module
  */
 import { constants } from "node:fs";
-import { open, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import type { UfsSyncing } from "../under_file_system.ts";
 import { isSyncNotOffered } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { open, realpath, stat } from "./local_fs.ts";
 import { giveNameBack } from "./local_old_name.ts";
 import { isInside } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";

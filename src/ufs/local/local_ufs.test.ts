@@ -76,8 +76,11 @@ test("local: nothing outside the root is reached", async () => {
     isDenied,
   );
   await assert.rejects(ufs.list(`${root}/link`), isDenied);
-  assert.equal(await ufs.status(`${root}/key`), null);
-  assert.deepEqual(await ufs.list(root), []);
+  await assert.rejects(ufs.open(`${root}/key`), { status: "NOT_FOUND" });
+  assert.deepEqual(
+    (await ufs.list(root))?.map(({ linkTarget }) => `${linkTarget}`),
+    [join(secret, "key"), secret],
+  );
   assert.equal(await ufs.remove(`${root}/link`, true), true);
   assert.deepEqual(readdirSync(secret), ["key"]);
 });
@@ -149,7 +152,7 @@ test("local: a file keeps its bytes when a link to it is renamed to its name", a
   assert.equal(readFileSync(join(root, "f"), "utf8"), "only copy");
 });
 
-test("local: links without a target are hidden, and other files are not", async () => {
+test("local: links without a target are listed as links", async () => {
   const { ufs, root } = createStore();
   mkdirSync(root, { recursive: true });
   writeFileSync(join(root, "file"), "x");
@@ -157,10 +160,9 @@ test("local: links without a target are hidden, and other files are not", async 
   symlinkSync("loop", join(root, "loop"));
   symlinkSync("file/below", join(root, "below"));
   assert.deepEqual(
-    (await ufs.list(root))?.map(({ name }) => name),
-    ["file"],
+    (await ufs.list(root))?.map(({ name, linkTarget }) => `${linkTarget ?? name}`),
+    ["file/below", "missing", "file", "loop"],
   );
-  assert.equal(await ufs.status(`${root}/loop`), null);
   assert.equal(await ufs.status(`${root}/loop/x`), null);
 });
 
@@ -181,7 +183,7 @@ test("local: a walk ends although links form loops, and reaches each file behind
   await walk("");
   for (const path of ["/a/f", "/a/up/a/f", "/a/self/f", "/b/a/f", "/b/up/a/f"])
     assert.ok(found.includes(path), path);
-  assert.equal(await ufs.status(`${root}/a/up/a/up`), null);
+  assert.equal(`${(await ufs.status(`${root}/a/up/a/up`))?.linkTarget}`, "..");
 });
 
 test("local: commit() tells the version that was written, not that of a file which replaced it", async () => {

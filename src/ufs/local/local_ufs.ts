@@ -6,7 +6,7 @@
  *   Temporary names are never listed. `temporary_files.ts` notes the open ones, so that those of a
  *   killed process are removed.
  * - Files outside the root cannot be reached: paths with ".." are refused, and so are symbolic
- *   links that lead out of the root. A link is listed, as its target, only if the target is inside.
+ *   links that lead out of the root. A link is listed as its target only if the target is inside.
  * - Only the system's root user can change owners: for others setOwner does nothing.
  * - While the disk of the root is unmounted, nothing is changed in the folder that it leaves.
  * - A root that had files and is missing is not made again, and changes in it fail.
@@ -17,7 +17,6 @@
  */
 
 import type { Stats } from "node:fs";
-import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 import { SharedCalls } from "../../base/world/shared_calls.ts";
@@ -51,6 +50,7 @@ import {
 } from "../under_file_system.ts";
 import type { StoreVersion } from "../version.ts";
 import { Accounts } from "./accounts.ts";
+import { unescaped } from "./escaped_names.ts";
 import { type HeldFolder, HeldNames, holdFolder, holdTogether } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { moveAcross } from "./local_across.ts";
@@ -65,8 +65,9 @@ import {
   removeTree,
   UNFINISHED_MODE,
 } from "./local_folders.ts";
+import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "./local_fs.ts";
 import { meetsCondition } from "./local_inodes.ts";
-import { requireNoLinkAbove } from "./local_links.ts";
+import { linkTextOf, requireNoLinkAbove } from "./local_links.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -282,14 +283,14 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return makeFolders(path, check, approve, making);
   }
 
-  /** Stats of a file or folder. For a link, those of its target; null when that is not shown. */
+  /** Stats of a file or folder. For a link, those of its target if that is shown. */
   async #stats(path: string): Promise<Stats | null> {
     try {
       const stats = await lstat(path);
       if (!stats.isSymbolicLink() || path === this.#root)
         return stats.isSymbolicLink() ? await stat(path) : stats;
-      const target = await shownTarget(this.#root, path);
-      return target === null ? null : await lstat(target);
+      const target = await shownTarget(this.#root, path).catch(nullIfNowhere);
+      return target === null ? stats : await lstat(target);
     } catch (error) {
       if (leadsNowhere(error)) return null;
       throw error;
@@ -330,6 +331,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   /** Status of a path whose folder is known to be inside the root. */
   async #statusIn(path: string): Promise<UfsStatus | null> {
     const stats = await this.#stats(path);
+    if (stats?.isSymbolicLink()) {
+      const linkTarget = await linkTextOf(this.#root, path).catch(nullIfNowhere);
+      return linkTarget && { ...(await this.#statusOf(path, stats)), linkTarget };
+    }
     // Devices, sockets and pipes are hidden: clients could not read them.
     if (stats === null || !(stats.isFile() || stats.isDirectory())) return null;
     return this.#statusOf(path, stats);
@@ -552,7 +557,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     const stats =
       (await this.#stats(clean)) ?? (await lookAnew(dirname(clean)).then(() => this.#stats(clean)));
     if (stats === null) return null;
-    return stats.isFile() && meetsCondition(clean, stats, { versions });
+    return (stats.isFile() || stats.isSymbolicLink()) && meetsCondition(clean, stats, { versions });
   }
 
   async remove(
@@ -571,7 +576,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         await confirm?.();
         check();
         if (!stats.isDirectory()) await unlink(clean);
-        else if (isRecursive) await removeTree(Buffer.from(clean), { confirm, check });
+        else if (isRecursive) await removeTree(unescaped(clean), { confirm, check });
         else await rmdir(clean);
         await syncFolder(dirname(clean));
         return true;

@@ -4,11 +4,12 @@
  * Longer files are synced while they grow, so that their commit does not wait for all their bytes.
  * @module
  */
-import { type FileHandle, rm } from "node:fs/promises";
+
 import { basename, join } from "node:path";
 import type { UfsStatus, UfsWriter } from "../under_file_system.ts";
 import type { HeldFolder } from "./held_folder.ts";
 import { told } from "./local_errors.ts";
+import { type FileHandle, rm } from "./local_fs.ts";
 import type { StepCheck } from "./lost_calls.ts";
 
 /** A sync begins when so many bytes are new, and none runs. */

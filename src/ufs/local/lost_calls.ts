@@ -6,10 +6,11 @@
  * mount, so each step that changes something is preceded by a {@link StepCheck}.
  * @module
  */
-import { stat } from "node:fs/promises";
+
 import { RockpoolError } from "../../base/common/errors.ts";
 import { type MountEntry, mountIn, recentMounts } from "../../base/world/mount_table.ts";
 import type { UfsConfirming } from "../under_file_system.ts";
+import { stat } from "./local_fs.ts";
 
 /** Age from which the mounts of a call are compared, and time between two comparisons. */
 export const LOOK_EVERY_MS = 1000;

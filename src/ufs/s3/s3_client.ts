@@ -618,6 +618,7 @@ export class S3Bucket {
       yield {
         objects: objects.filter(({ key }) => isBehind(key)),
         prefixes: prefixes.filter(isBehind),
+        isLast: page.IsTruncated !== true,
         ...(page.digest !== undefined && { digest: page.digest }),
       };
       if (page.IsTruncated !== true) return;

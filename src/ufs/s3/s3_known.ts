@@ -8,6 +8,7 @@
 
 import { isDisposable, type KnownDirectory } from "../under_file_system.ts";
 import { type DeleteCondition, type FoundFile, mayDelete } from "../version.ts";
+import { isEmrMarker } from "./s3_children.ts";
 import type { ObjectBucket } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
@@ -36,12 +37,15 @@ function placeOf(path: string, known: KnownDirectory): [KnownDirectory, string] 
   return [at, last];
 }
 
-function kindOf(path: string, known: KnownDirectory): Kind {
+function kindOf(object: ListedKey, prefix: string, known: KnownDirectory): Kind {
+  const path = object.key.slice(prefix.length);
   if (isDisposable(path.slice(path.lastIndexOf("/") + 1))) return "temporary";
   const [directory, name] = placeOf(path, known) ?? [null, ""];
   if (directory === null) return null;
-  if (name === "") return "directory";
-  return directory.child(name) === "file" ? "file" : null;
+  const child = name === "" ? directory : directory.child(name);
+  if (child === "file") return "file";
+  const isMarker = child === null ? isEmrMarker(name, object) : object.lengthBytes === 0;
+  return isMarker ? "directory" : null;
 }
 
 /** The object, if it meets the condition; otherwise null. */
@@ -64,7 +68,7 @@ export async function findUnknownBelow(
   known: KnownDirectory,
 ): Promise<string | null> {
   for await (const { objects } of bucket.list(prefix, { isFlat: true }))
-    for (const { key } of objects) if (kindOf(key.slice(prefix.length), known) === null) return key;
+    for (const object of objects) if (kindOf(object, prefix, known) === null) return object.key;
   return null;
 }
 
@@ -91,9 +95,11 @@ export async function removeKnownBelow(
     const files: ListedKey[] = [];
     for (const object of objects) {
       const { key } = object;
-      const kind = kindOf(key.slice(prefix.length), known);
+      const kind = kindOf(object, prefix, known);
       if (kind === null) keep(key);
-      else if (kind !== "file") last.push(key);
+      else if (kind === "temporary" || key.endsWith("/")) last.push(key);
+      // Others may write a file to the name of such a marker, so only its listed version goes.
+      else if (kind === "directory") files.push(object);
       else {
         const [{ conditionOf }, name] = placeOf(key.slice(prefix.length), known) ?? [known, ""];
         const file = await deletable(bucket, object, conditionOf?.(name));

@@ -26,6 +26,8 @@ export type S3Page = {
   readonly objects: readonly ListedKey[];
   /** Common prefixes below the listed one, each with its "/" at the end. */
   readonly prefixes: readonly string[];
+  /** True if no page follows. */
+  readonly isLast?: boolean;
   /** See `rowsDigestOf`. */
   readonly digest?: string | undefined;
 };

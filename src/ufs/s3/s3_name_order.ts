@@ -18,6 +18,8 @@ export type NamedPage = {
   readonly directories: readonly string[];
   /** See `TakePiece`. */
   readonly before: string | undefined;
+  /** Names whose directories a later page may show; null for a store that lists in no order. */
+  readonly open: readonly string[] | null;
   /** Whether the directories are exactly the page's, so that its digest covers them. */
   readonly isAsListed: boolean;
 };
@@ -56,7 +58,7 @@ export class NameOrder {
   }
 
   /** The first page gets no limit, since most listings end with it. */
-  async take({ objects, prefixes }: S3Page): Promise<NamedPage> {
+  async take({ objects, prefixes, isLast }: S3Page): Promise<NamedPage> {
     const names = prefixes.map((key) => this.#nameOf(key));
     const directories = names.filter((name) => this.#asked.get(name) !== true);
     const hasAll = directories.length === names.length;
@@ -66,7 +68,7 @@ export class NameOrder {
     const former = this.#last;
     if (last !== "") this.#last = last;
     if (!this.#isSorted || last === "" || former === null)
-      return { directories, before: undefined, isAsListed: hasAll };
+      return { directories, before: undefined, open: this.#open(isLast), isAsListed: hasAll };
     const open = namesOpenAt(last);
     this.#asked = new Map([...this.#asked].filter(([name]) => open.includes(name)));
     const holding = namesOpenAt(former).filter(
@@ -77,8 +79,15 @@ export class NameOrder {
     return {
       directories: [...directories, ...early],
       isAsListed: hasAll && early.length === 0,
+      open: this.#open(isLast),
       before: open.find((name) => this.#asked.get(name) !== true),
     };
+  }
+
+  #open(isLast = false): string[] | null {
+    if (isLast) return [];
+    if (!this.#isSorted) return null;
+    return namesOpenAt(this.#last ?? "").filter((name) => this.#asked.get(name) !== true);
   }
 
   /** @returns the name if it is that of a directory */

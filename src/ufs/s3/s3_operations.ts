@@ -101,7 +101,11 @@ async function lookUp(exchange: Exchange, key: string, listsAhead: boolean): Pro
   const headed = head(exchange, key);
   const listed = listsAhead ? ahead(lookBelow(exchange, `${key}/`)) : null;
   const object = await headed;
-  return object === "missing" ? (listed ?? lookBelow(exchange, `${key}/`)) : object;
+  if (object !== "missing" && (object?.lengthBytes !== 0 || object.isRecoded)) return object;
+  const below = await (listed ?? lookBelow(exchange, `${key}/`));
+  // A directory hides an empty object of its name.
+  if (object === "missing" || below === "directory") return below;
+  return below === "missing" ? object : null;
 }
 
 async function lookBelow(exchange: Exchange, prefix: string): Promise<Found> {

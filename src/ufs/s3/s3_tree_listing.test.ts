@@ -39,10 +39,14 @@ test("each directory of a flat listing has exactly its children, for any keys an
       const found = await new S3TreeLister(bucketOf(keys, store)).list({ top: "", first });
       assert.ok(found.has(first) || below(first).length === 0);
       for (const [prefix, children] of found) {
-        const direct = below(prefix).map((one) => prefix + one.slice(prefix.length).split("/")[0]);
+        const within = keys.filter((one) => one.startsWith(prefix));
+        const names = within.map((one) => one.slice(prefix.length).split("/"));
         assert.deepEqual(
-          [...(children ?? [])].map(([one, file]) => [one, file !== null]),
-          [...new Set(direct)].map((one) => [one, keys.includes(one)]),
+          [children?.objects.map(({ key }) => key), children?.directories],
+          [
+            within.filter((_, at) => names[at]?.length === 1),
+            [...new Set(names.filter(({ length }) => length > 1).map(([name]) => name))],
+          ],
         );
       }
     }),

@@ -15,8 +15,8 @@ const DIRECTORY_KEYS_MAX = 1000;
 /** An incomplete directory with so many keys is cheaper to list by itself than to scan again. */
 const LARGE_KEYS = 500;
 
-/** Direct children by key, without a final slash; null for a directory. */
-export type Children = Map<string, ListedKey | null>;
+/** What a listing of one directory shows: its objects, and the names of its directories. */
+export type Children = { readonly objects: ListedKey[]; readonly directories: string[] };
 /** Directories by prefix; null for a large one that is incomplete. */
 export type Directories = Map<string, Children | null>;
 
@@ -26,12 +26,16 @@ type OpenDirectory = {
   readonly keysBefore: number;
 };
 
+function opened(prefix: string, keysBefore: number): OpenDirectory {
+  return { prefix, children: { objects: [], directories: [] }, keysBefore };
+}
+
 /** Groups sorted keys by directory. */
 class Stretch {
   readonly #first: string;
   readonly #directories: Directories = new Map();
   /** The directories above the last key, outermost first. */
-  readonly #open: OpenDirectory[] = [{ prefix: "", children: new Map(), keysBefore: 0 }];
+  readonly #open: OpenDirectory[] = [opened("", 0)];
   #last = "";
   #keyCount = 0;
   #keysAtLastClose = 0;
@@ -43,7 +47,7 @@ class Stretch {
 
   get isLongEnough(): boolean {
     return (
-      (this.#keyCount > 0 && !this.#last.startsWith(this.#first)) ||
+      (isAfter(this.#last, this.#first) && !this.#last.startsWith(this.#first)) ||
       this.#keyCount >= KEYS_MAX ||
       this.#keyCount - this.#keysAtLastClose >= DIRECTORY_KEYS_MAX
     );
@@ -60,17 +64,16 @@ class Stretch {
     while (!key.startsWith(this.#innermost.prefix)) this.#close();
     const nextSlash = () => key.indexOf("/", this.#innermost.prefix.length);
     for (let end = nextSlash(); end >= 0; end = nextSlash()) this.#enter(key.slice(0, end));
-    if (!key.endsWith("/")) this.#innermost.children.set(key, object);
+    this.#innermost.children.objects.push(object);
     this.#last = key;
     this.#keyCount += 1;
     return true;
   }
 
   #enter(key: string): void {
-    const { children } = this.#innermost;
-    // A file hides a directory of the same name.
-    if (!children.has(key)) children.set(key, null);
-    this.#open.push({ prefix: `${key}/`, children: new Map(), keysBefore: this.#keyCount });
+    const { prefix, children } = this.#innermost;
+    children.directories.push(key.slice(prefix.length));
+    this.#open.push(opened(`${key}/`, this.#keyCount));
   }
 
   #close(): void {
@@ -114,7 +117,8 @@ export class S3TreeLister {
     if (!this.#isSorted) return new Map();
     const { first } = place;
     const top = this.#canSeek ? place.top : first;
-    const after = first === top ? "" : first;
+    // The first directory's marker may have bytes, so it must be listed.
+    const after = first === top ? "" : first.slice(0, -1);
     const stretch = new Stretch(first);
     let wasEmpty = false;
     for await (const { objects } of this.#bucket.list(top, { after, isFlat: true })) {

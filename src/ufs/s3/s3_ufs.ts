@@ -3,7 +3,7 @@
  *
  * - A directory is an empty object whose key ends in "/", as in Alluxio. A key with objects below
  *   it is a directory, too, even without such an object; it then vanishes with the last object
- *   below it.
+ *   below it. It hides an empty object of its name, and an object with bytes hides it.
  * - A rename copies and then removes. A file appears at its new name in one step. The rename of a
  *   directory is noted in `.rockpool.tmp.rename.<digest of both names>` beside the new name until
  *   it is done, so that repeating the call continues it.
@@ -53,6 +53,7 @@ import {
   type UnderFileSystem,
 } from "../under_file_system.ts";
 import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version.ts";
+import { BucketChildren, type Child, isEmrMarker } from "./s3_children.ts";
 import { isUnknownCall, type ObjectBucket, REMOVED_AT_ONCE_MAX, S3Bucket } from "./s3_client.ts";
 import { S3Conditions } from "./s3_conditions.ts";
 import { S3Copier } from "./s3_copy.ts";
@@ -79,7 +80,7 @@ import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
 import { conditionFor, conditionIn, InlineWriter, Publication } from "./s3_staging.ts";
 import type { ConditionKind } from "./s3_traits.ts";
-import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
+import { S3TreeLister } from "./s3_tree_listing.ts";
 import type { S3Object, S3Options } from "./s3_types.ts";
 import { type Finish, PART_BYTES, S3Writer } from "./s3_upload.ts";
 import type { Versions } from "./s3_versions.ts";
@@ -160,7 +161,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     this.requestsMax = this.type === "s3" ? options.socketsMax : undefined;
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk, options.onModeChange);
     this.#root = keyOf(root);
-    this.#parents = new S3Parents(this.#bucket, this.#root);
+    this.#parents = new S3Parents({ head: (key) => this.#fileAt(key) }, this.#root);
     this.#conditions = new S3Conditions(
       this.#bucket,
       options.probesConditions ? prefixOf(this.#root) : null,
@@ -186,11 +187,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return key;
   }
 
-  #fileStatus(key: string, object: S3ListedObject): UfsStatus {
+  #fileStatus(name: string, object: S3ListedObject): UfsStatus {
     const { lengthBytes, lastModifiedMs, etag } = object;
     const { owner = "", group = "", mode = MODE } = this.#options;
     return {
-      name: nameOf(key),
+      name,
       isDirectory: false,
       lengthBytes,
       lastModifiedMs,
@@ -201,10 +202,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  #directoryStatus(key: string): UfsStatus {
+  #directoryStatus(name: string): UfsStatus {
     const { owner = "", group = "", mode = MODE } = this.#options;
     return {
-      name: nameOf(key),
+      name,
       isDirectory: true,
       lengthBytes: 0,
       lastModifiedMs: 0,
@@ -219,19 +220,31 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     const found = key === this.#root ? null : await this.#bucket.lookUp?.(key, !expectsFile);
     if (found === null || found === undefined) return this.#statusByParts(key, expectsFile);
-    if (typeof found === "object") return this.#fileStatus(key, found);
+    if (typeof found === "object") return this.#fileStatus(nameOf(key), found);
     const isDirectory = found === "noObject" ? await this.#isDirectory(key) : found === "directory";
-    return isDirectory ? this.#directoryStatus(key) : null;
+    return isDirectory ? this.#directoryStatus(nameOf(key)) : null;
   }
 
   async #statusByParts(key: string, expectsFile: boolean): Promise<UfsStatus | null> {
     const isRoot = key === this.#root;
-    if (isRoot && (await this.#hasAny(prefixOf(key), "", () => false)))
-      return this.#directoryStatus(key);
+    if (isRoot && (await this.#hasAny(prefixOf(key), () => false)))
+      return this.#directoryStatus(nameOf(key));
     const listed = expectsFile || isRoot ? null : ahead(this.#isDirectory(key));
     const object = await this.#objectAt(key);
-    if (object !== null) return this.#fileStatus(key, object);
-    return isRoot || (await (listed ?? this.#isDirectory(key))) ? this.#directoryStatus(key) : null;
+    const mayBeDirectory = object === null || object.lengthBytes === 0;
+    if (mayBeDirectory && (isRoot || (await (listed ?? this.#isDirectory(key)))))
+      return this.#directoryStatus(nameOf(key));
+    return object && this.#fileStatus(nameOf(key), object);
+  }
+
+  /** Some tools leave an empty object `d` for the directory `d/`. */
+  async #marksDirectory(key: string, { lengthBytes }: S3ListedObject): Promise<boolean> {
+    return lengthBytes === 0 && this.#isDirectory(key);
+  }
+
+  async #fileAt(key: string): Promise<S3Object | null> {
+    const object = await this.#objectAt(key);
+    return object === null || (await this.#marksDirectory(key, object)) ? null : object;
   }
 
   async clockOffsetMs(): Promise<number> {
@@ -240,7 +253,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   async isEmpty(): Promise<boolean> {
-    return !(await this.#hasAny(prefixOf(this.#root), "", () => false));
+    return !(await this.#hasAny(prefixOf(this.#root), () => false));
   }
 
   async #objectAt(key: string): Promise<S3Object | null> {
@@ -271,47 +284,39 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   /** The root is a directory even if it is empty; but the bucket must exist. */
   async #isDirectory(key: string): Promise<boolean> {
-    const hasAny = await this.#hasAny(prefixOf(key), "", (name) =>
-      name.startsWith(TEMPORARY_PREFIX),
-    );
+    const hasAny = await this.#hasAny(prefixOf(key), (name) => name.startsWith(TEMPORARY_PREFIX));
     return hasAny || key === this.#root;
   }
 
-  /** Whether there are objects after a key. */
   async #hasAny(
     prefix: string,
-    after: string,
-    isIgnored: (name: string) => boolean,
+    isIgnored: (name: string, object: ListedKey) => boolean,
   ): Promise<boolean> {
-    for await (const { objects } of this.#bucket.list(prefix, { after, isFlat: true, atOnce: 2 }))
-      for (const { key } of objects) if (!isIgnored(key.slice(prefix.length))) return true;
+    for await (const { objects } of this.#bucket.list(prefix, { isFlat: true, atOnce: 2 }))
+      if (objects.some((one) => !isIgnored(one.key.slice(prefix.length), one))) return true;
     return false;
   }
 
-  list(path: string): Promise<readonly UfsStatus[] | null> {
-    return joinPieces((take) => this.listInPieces(path, take));
+  async list(path: string): Promise<readonly UfsStatus[] | null> {
+    const children = await joinPieces((take) => this.listInPieces(path, take));
+    return children?.filter(({ name }) => !name.includes("/")) ?? null;
   }
 
   async listInPieces(path: string, take: TakePiece): Promise<boolean> {
     const key = this.#check(path);
-    // A file hides a directory of the same name, as in `status`.
     const file = key === this.#root ? null : ahead(this.#bucket.head(key));
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
+    const children = new BucketChildren(prefix);
     for await (const page of this.#listings.list(prefix)) {
-      if ((await file) !== null) return false;
+      if ((await file)?.lengthBytes) return false;
       const { objects, prefixes, digest, startAfter: after } = page;
-      const { directories, before, isAsListed } = await order.take(page);
+      const { directories, before, open, isAsListed } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
-      const children = [
-        ...objects
-          .filter((object) => object.key !== prefix)
-          .map((object) => this.#fileStatus(object.key, object)),
-        ...directories.map((name) => this.#directoryStatus(prefix + name)),
-      ];
+      const piece = this.#statusesOf(children.take(objects, directories, open));
       const hasValidator = isAsListed && after !== null && digest !== undefined;
-      await take(children.filter(isShown), before, hasValidator ? { after, digest } : undefined);
+      await take(piece, before, hasValidator ? { after, digest } : undefined);
     }
     return isThere;
   }
@@ -324,7 +329,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       if (isSame && (await this.#bucket.pageDigest?.(prefixOf(key), after)) !== digest)
         isSame = false;
     });
-    return isSame && (await file) === null;
+    return isSame && !(await file)?.lengthBytes;
   }
 
   async listTree(place: { readonly top: string; readonly first: string }): Promise<UfsTree> {
@@ -334,17 +339,18 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (this.#options.listsFlat === false) return tree;
     for (const [prefix, children] of await this.#trees.list({ top, first })) {
       const hasEmptyName = `/${prefix}`.includes("//");
-      if (!hasEmptyName) tree.set(`/${keyOf(prefix)}`, children && this.#statusesOf(children));
+      if (hasEmptyName) continue;
+      const shown =
+        children && new BucketChildren(prefix).take(children.objects, children.directories, []);
+      tree.set(`/${keyOf(prefix)}`, shown && this.#statusesOf(shown));
     }
     return tree;
   }
 
-  #statusesOf(children: Children): readonly UfsStatus[] {
-    return [...children]
-      .map(([key, file]) =>
-        file === null ? this.#directoryStatus(key) : this.#fileStatus(key, file),
-      )
-      .filter(isShown);
+  #statusesOf(children: readonly Child[]): readonly UfsStatus[] {
+    return children.map(({ name, object }) =>
+      object === null ? this.#directoryStatus(name) : this.#fileStatus(name, object),
+    );
   }
 
   /** Whether the listing of its parent would show a directory. */
@@ -363,7 +369,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     if (key === "") return;
     const marker = ahead(this.#bucket.head(`${key}/`));
-    if ((await this.#objectAt(key)) !== null) throw exists(path, "is a file");
+    if ((await this.#fileAt(key)) !== null) throw exists(path, "is a file");
     if ((await marker) !== null) return;
     if (isPlaceKnown !== true) await this.#parents.requireNoFileAbove(key);
     await confirm?.();
@@ -398,7 +404,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
         // Others may have replaced it: theirs must not count as the version that was written.
         else if (!replaces && (object.maker !== null || this.#keepsWords || hasOtherEtag))
           throw exists(path, "was replaced as soon as it was written");
-        return this.#fileStatus(key, object);
+        return this.#fileStatus(nameOf(key), object);
       },
     };
   }
@@ -739,7 +745,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     for await (const { objects } of this.#bucket.list(prefix, { isFlat: true }))
       for (const object of objects) {
         const { key } = object;
-        if (isEmpty && key !== prefix && !isDisposable(key.slice(prefix.length))) continue;
+        if (isEmpty && !isDebris(key.slice(prefix.length), object)) continue;
         if (key.endsWith("/")) folders.push(key);
         else batch.push(object);
         if (batch.length < REMOVED_AT_ONCE_MAX) continue;
@@ -757,21 +763,23 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const { confirm } = removal;
     if (!isRecursive && (await this.#removeExpected(key, removal))) return true;
     const object = await this.#bucket.head(key);
-    if (object !== null) {
-      if (!mayDelete(removal, fileOf(object))) throw othersStay(path);
+    const isFileMeant = object !== null && mayDelete(removal, fileOf(object));
+    if (object !== null && (isFileMeant || !(await this.#marksDirectory(key, object)))) {
+      if (!isFileMeant) throw othersStay(path);
       // One that takes its place at this moment belongs to somebody else, and stays.
       await this.#bucket.removeSeen(key, object.etag, confirm);
       return true;
     }
     if (!(await this.#isDirectory(key))) return false;
     const prefix = prefixOf(key);
-    if (!isRecursive && (await this.#hasAny(prefix, prefix, isDisposable)))
+    if (!isRecursive && (await this.#hasAny(prefix, isDebris)))
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,
         "Remove it with what is in it",
       );
     await this.#removeBelow(prefix, !isRecursive, confirm);
+    if (object !== null) await this.#bucket.removeSeen(key, object.etag, confirm);
     return true;
   }
 
@@ -792,7 +800,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async #removeMarker(prefix: string, confirm: UfsConfirming["confirm"]): Promise<boolean> {
     let hasMarker = false;
     for await (const { objects } of this.#bucket.list(prefix, { isFlat: true, atOnce: 2 })) {
-      if (objects.some(({ key }) => key !== prefix)) return false;
+      if (objects.some(({ key, lengthBytes }) => key !== prefix || lengthBytes > 0)) return false;
       hasMarker ||= objects.length > 0;
     }
     if (hasMarker) await this.#bucket.remove(prefix, confirm);
@@ -808,7 +816,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     if (key === this.#root) throw rootStays(path);
     const parts = { bucket: this.#bucket, remover: this.#remover };
-    return pathOf(await removeKnownBelow(parts, prefixOf(key), known));
+    const object = await this.#bucket.head(key);
+    const marker = object !== null && (await this.#marksDirectory(key, object)) ? object : null;
+    const left = await removeKnownBelow(parts, prefixOf(key), known);
+    if (left === null && marker !== null)
+      await this.#bucket.removeSeen(key, marker.etag, known.confirm);
+    return pathOf(left);
   }
 
   /** Does nothing: S3 keeps no modes. */
@@ -826,8 +839,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 }
 
-function isShown({ name }: UfsStatus): boolean {
-  return name !== "" && !name.startsWith(TEMPORARY_PREFIX);
+/** Whether a key leaves its directory empty: a marker, or a temporary file. */
+function isDebris(name: string, object: ListedKey): boolean {
+  if (name === "") return object.lengthBytes === 0;
+  return isDisposable(name) || (isEmrMarker(name, object) && !name.includes("/"));
 }
 
 function pathOf(key: string | null): string | null {

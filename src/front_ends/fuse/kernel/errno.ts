@@ -35,6 +35,7 @@ export function hasCode(error: unknown, code: ErrnoName): boolean {
 const BY_REASON: Readonly<Partial<Record<ErrorReason, ErrnoName>>> = {
   ARCHIVED: "EIO",
   CROSS_MOUNT: "EXDEV",
+  ENTRIES_OMITTED: "EIO",
   NOT_EMPTY: "ENOTEMPTY",
   NOT_PERMITTED: "EPERM",
   PARENT_IS_FILE: "ENOTDIR",

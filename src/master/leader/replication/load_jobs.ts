@@ -316,7 +316,6 @@ export class LoadJobs {
     const options = {
       isRecursive: true,
       loadMetadata: "once",
-      isStrict: true,
       isShown: false,
     } as const;
     return this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted

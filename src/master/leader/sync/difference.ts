@@ -14,7 +14,7 @@ export type Finding = {
   readonly name: string;
   /** Null when the store has nothing there that the namespace can show. */
   readonly fact: UfsFact | null;
-  /** True: it replaces nothing. A bucket can list a name twice, and the first entry counts. */
+  /** True: it replaces nothing, since the name had no stored inode when the listing began. */
   readonly onlyAdds?: boolean;
   /** See moved_objects.ts. */
   readonly formerFingerprints?: readonly string[];

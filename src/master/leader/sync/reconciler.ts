@@ -91,7 +91,8 @@ export class Reconciler {
    */
   async apply(observed: Observed, all: readonly Finding[], endsListing = false): Promise<void> {
     const { view } = this.#parts.state;
-    const count = all.some(isUnexamined) ? LINKS_MAX : FACTS_MAX;
+    const hasLinks = all.some((one) => isUnexamined(one) || one.fact?.linkTarget);
+    const count = hasLinks ? LINKS_MAX : FACTS_MAX;
     for (let at = 0; ; at += count) {
       const isLast = at + count >= all.length;
       const dated = await withRepeatedUploads(view, observed, all.slice(at, at + count));

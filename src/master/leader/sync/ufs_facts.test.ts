@@ -34,12 +34,7 @@ test("a listed name with U+FFFD counts once, and as the store finds it", async (
   const store = { status: async (path: string) => (path === "/a\ufffd" ? real : null) };
   const garbled = ["a\ufffd", "b\ufffd"].map((name) => ({ ...FILE, name }));
   const skipped: string[] = [];
-  const found = await reachable(
-    store,
-    "/",
-    [real, ...garbled, FILE, { ...FILE, isDirectory: true }],
-    (name) => skipped.push(name),
-  );
+  const found = await reachable(store, "/", [real, ...garbled, FILE], (name) => skipped.push(name));
   assert.deepEqual(found, [real, FILE]);
   assert.deepEqual(skipped, ["a\ufffd", "b\ufffd"]);
 });

@@ -53,10 +53,8 @@ export async function reachable(
   for (const child of listed) {
     const { name } = child;
     const status = isDoubtful(child) ? await store.status(childOf(directory as Path, name)) : child;
-    const isTwin = found.get(name)?.isDirectory === child.isDirectory;
-    if (status === null || isTwin) onSkipped(name);
-    // An object is listed before the folder of its name, which it hides.
-    else if (!found.has(name)) found.set(name, { ...status, name });
+    if (status === null || found.has(name)) onSkipped(name);
+    else found.set(name, { ...status, name });
   }
   return [...found.values()];
 }
@@ -85,6 +83,7 @@ export function factOf(
     group: group.slice(0, LINE_MAX),
     mode: modeUnder(mount, status.mode) & 0o777,
     fingerprint: fingerprint.slice(0, LINE_MAX),
+    ...(status.linkTarget && { linkTarget: status.linkTarget }),
   };
 }
 

@@ -259,7 +259,11 @@ export class UfsLoader {
     if (file?.kind !== "file" || file.persistence !== "PERSISTED" || file.lengthBytes > 0) return;
     return this.#orCached(path, NOW, async () => {
       const directory = new StoreDirectory(this.#parts, parentOf(path));
-      const found = await directory.store.status(directory.pathOf(nameOf(path)));
+      const { store, isOfObjects } = directory;
+      // The status of an empty object would take a listing, too.
+      const found = await (isOfObjects ? store.versionOf : store.status)(
+        directory.pathOf(nameOf(path)),
+      );
       if (found !== null && found.lengthBytes > 0) await this.ensureLoaded(path, NOW);
     });
   }

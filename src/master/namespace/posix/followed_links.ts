@@ -1,7 +1,7 @@
 /**
  * Shows symbolic links to clients that do not resolve them. A link to a readable file has that
  * file's status and content, also in listings, from whose lengths engines plan their reads. Any
- * other link is empty and cannot be opened.
+ * other link cannot be opened. It has the length of its text, since programs skip empty files.
  * @module
  */
 
@@ -49,7 +49,8 @@ export async function followLink(
     return { ...underName(file, info), posix: { ...facts, type, linkTarget } };
   }
   // A copy would become a link through the extended attribute `rockpool.link`.
-  if (!isOpened) return { ...underName(info, info), lengthBytes: 0, blocks: [], xattr: {} };
+  const lengthBytes = linkTarget?.length ?? 0;
+  if (!isOpened) return { ...underName(info, info), lengthBytes, blocks: [], xattr: {} };
   const what =
     linkTarget === null
       ? `a special file (${type})`

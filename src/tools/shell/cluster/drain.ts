@@ -23,7 +23,11 @@ const TIMEOUT = "20min";
 
 /** Adds the closed files below a directory that their stores lack. */
 async function findUnstored(files: FileSystem, directory: string, found: string[]): Promise<void> {
-  for await (const page of files.listPages(directory, { ...AS_KNOWN, hasBlocks: false }))
+  for await (const page of files.listPages(directory, {
+    ...AS_KNOWN,
+    hasBlocks: false,
+    isStrict: false,
+  }))
     for (const { path, isDirectory, isCompleted, isPersisted, lengthBytes } of page)
       if (!isDirectory && isCompleted && !isPersisted) found.push(path);
       else if (isDirectory && lengthBytes > 0)

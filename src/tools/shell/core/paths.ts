@@ -75,7 +75,7 @@ async function matches(
   try {
     const status = await files.getStatus(directory, options);
     if (!status.isDirectory) return [];
-    for await (const child of files.listStatus(directory, { ...options, isStrict: true }))
+    for await (const child of files.listStatus(directory, options))
       if (fits(child.name)) found.push(child.path);
   } catch (error) {
     if (namesOmissions(error)) {

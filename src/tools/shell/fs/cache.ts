@@ -208,7 +208,6 @@ async function loadOne(
 ) {
   const listing = files.listStatus(path, {
     ...options,
-    isStrict: true,
     signal: session.console.signal,
   });
   // Listing the directory loads its metadata.

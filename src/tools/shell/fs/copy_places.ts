@@ -154,7 +154,7 @@ export async function* childrenOf(
 ): AsyncGenerator<{ readonly name: string; readonly entry: Entry | Error | null }> {
   if (place.kind === "standard") return;
   if (place.kind === "cluster") {
-    for await (const status of place.files.listStatus(place.path, { isStrict: true, signal }))
+    for await (const status of place.files.listStatus(place.path, { signal }))
       yield { name: status.name, entry: await entryInTree(place.files, status) };
     return;
   }

@@ -126,7 +126,6 @@ async function listOne(
   if (given.has("d") || !status.isDirectory) return printed.add(status, options);
   const found = target.files.listStatus(target.path, {
     isRecursive: given.has("R"),
-    isStrict: true,
     loadMetadata,
     signal: session.console.signal,
   });
@@ -241,7 +240,7 @@ async function hasEntries(
 ): Promise<boolean> {
   if (!status.isDirectory) return false;
   if (status.lengthBytes > 0) return true;
-  for await (const _ of files.listStatus(path, { signal })) return true;
+  for await (const _ of files.listStatus(path, { signal, isStrict: false })) return true;
   return false;
 }
 

@@ -71,10 +71,7 @@ async function* stepsOf(
   }
   for (const step of steps) {
     if ("directory" in step)
-      yield* stepsOf(
-        omissions.of(files.listStatus(step.directory, { isStrict: true, signal })),
-        walk,
-      );
+      yield* stepsOf(omissions.of(files.listStatus(step.directory, { signal })), walk);
     yield step;
   }
 }
