@@ -461,7 +461,16 @@ describe("the S3 API", () => {
     const refused = { name: "AccessDenied", message: /object lock/ };
     await assert.rejects(client.send(new DeleteObjectCommand(locked)), refused);
     await assert.rejects(client.send(new PutObjectCommand({ ...locked, Body: "new" })), refused);
-    assert.equal(Buffer.from(await files.readFile("/kept-for-years/a")).toString(), "old");
+    const path = "/kept-for-years/a";
+    for (const change of [
+      () => files.delete(path),
+      () => files.appendFile(path, "more"),
+      () => files.writeFile(path, "new", { isOverwrite: true }),
+      () => files.writeFile(path, "new", { isOverwrite: true, isStaged: true }),
+      () => files.writeFile(path, "new", { isRewrite: true }),
+    ])
+      await assert.rejects(change(), { status: "PERMISSION_DENIED", message: /object lock/ });
+    assert.equal(Buffer.from(await files.readFile(path)).toString(), "old");
     const owner = { BypassGovernanceRetention: true };
     const hold = (Status: "ON" | "OFF") =>
       client.send(new PutObjectLegalHoldCommand({ ...locked, LegalHold: { Status } }));

@@ -23,10 +23,11 @@
  */
 import { createHash } from "node:crypto";
 import { CONTENT_HEADERS, META } from "../../base/common/object_headers.ts";
+import { lockModeOf, lockOf, NO_LOCK, type ObjectLock } from "../../base/common/object_lock.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import { algorithmOf, type Checksum } from "./checksums/digests.ts";
 import { S3Error } from "./errors.ts";
-import { type BucketLocks, lockModeOf, type ObjectLock } from "./locks.ts";
+import type { BucketLocks } from "./locks.ts";
 import type { S3Request } from "./request.ts";
 import type { Tags } from "./tags.ts";
 
@@ -60,7 +61,7 @@ export const NO_ATTRIBUTES: ObjectAttributes = {
   parts: [],
   uploadId: null,
   isImplied: false,
-  lock: { retention: null, isHeld: null },
+  lock: NO_LOCK,
   locks: null,
 };
 
@@ -104,16 +105,6 @@ function checksumOf(value: unknown): Checksum | null {
     algorithm,
     value: String(text),
     type: type === "COMPOSITE" ? "COMPOSITE" : "FULL_OBJECT",
-  };
-}
-
-function lockOf(retain: unknown, hold: unknown): ObjectLock {
-  if (retain === undefined && hold === undefined) return NO_ATTRIBUTES.lock;
-  const [name, until] = Array.isArray(retain) ? (retain as unknown[]) : [];
-  const mode = lockModeOf(name);
-  return {
-    retention: mode === null ? null : { mode, untilMs: Number(until) },
-    isHeld: typeof hold === "boolean" ? hold : null,
   };
 }
 

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { changeState, lockModeOf } from "../../base/common/object_lock.ts";
 import type { XmlElement } from "../../base/world/xml.ts";
 import {
   checkOwner,
@@ -14,14 +15,7 @@ import {
 } from "./call.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import {
-  type BucketLocks,
-  changeState,
-  lockModeOf,
-  lockTimeOf,
-  missingLocks,
-  requireFuture,
-} from "./locks.ts";
+import { type BucketLocks, lockTimeOf, missingLocks, requireFuture } from "./locks.ts";
 import type { StoredObject } from "./objects.ts";
 import { childrenOf, parseXmlAs, textOf } from "./xml.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeState, headersOfLock, lockOfHeaders, lockState, newLock } from "./locks.ts";
+import { changeState, lockState } from "../../base/common/object_lock.ts";
+import { headersOfLock, lockOfHeaders, newLock } from "./locks.ts";
 
 const NOW = Date.parse("2026-01-31T12:00:00Z");
 const DAY = 24 * 3_600_000;

@@ -1,25 +1,13 @@
 /**
- * Object locks: until when an object may be neither removed nor replaced through S3.
- *
- * A retention ends at a time. In mode GOVERNANCE the bucket's owner may remove the object earlier,
- * in mode COMPLIANCE nobody may. A legal hold lasts until it is taken off.
+ * Object locks (common/object_lock.ts) in requests, and those that buckets give to new objects.
  * @module
  */
+import { type LockMode, lockModeOf, type ObjectLock } from "../../base/common/object_lock.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 
-const MODES = ["GOVERNANCE", "COMPLIANCE"] as const;
 const DAY_MS = 24 * 3_600_000;
-
-export type LockMode = (typeof MODES)[number];
-export type Retention = { readonly mode: LockMode; readonly untilMs: number };
-
-/** Null: never set. */
-export type ObjectLock = {
-  readonly retention: Retention | null;
-  readonly isHeld: boolean | null;
-};
 
 export type DefaultRetention = {
   readonly mode: LockMode;
@@ -29,8 +17,6 @@ export type DefaultRetention = {
 
 /** The retention that a bucket with locks gives to new objects; null: none. */
 export type BucketLocks = { readonly retention: DefaultRetention | null };
-
-export const lockModeOf = (text: unknown) => MODES.find((mode) => mode === text) ?? null;
 
 /** Null: the text is no time. */
 export function lockTimeOf(text: string): number | null {
@@ -99,29 +85,8 @@ export function newLock(
   return { ...wanted, retention: { mode, untilMs: end.getTime() } };
 }
 
-/** Whether an object can be removed or replaced now: by all, by its owner, or not at all. */
-export function lockState(
-  { retention, isHeld }: ObjectLock,
-  nowMs: number,
-): "free" | "owner" | "locked" {
-  if (isHeld === true) return "locked";
-  if (retention === null || retention.untilMs <= nowMs) return "free";
-  return retention.mode === "GOVERNANCE" ? "owner" : "locked";
-}
-
-/** Whether an object can get another retention. Everybody may prolong one. */
-export function changeState(
-  { retention: old }: ObjectLock,
-  wanted: Retention | null,
-  nowMs: number,
-): "free" | "owner" | "locked" {
-  const isLonger = wanted?.mode === old?.mode && (wanted?.untilMs ?? 0) >= (old?.untilMs ?? 0);
-  return isLonger ? "free" : lockState({ retention: old, isHeld: null }, nowMs);
-}
-
 /**
- * The time to live with which a file outlasts its lock. The masters know nothing of locks, and
- * would remove the file, or forget it together with its lock.
+ * The time to live with which a file outlasts its lock.
  * @returns null when it can keep the one that it has
  */
 export function ttlOutlasting(

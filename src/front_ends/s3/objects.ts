@@ -8,6 +8,7 @@
  */
 
 import { ignoring, isRockpoolError, withStatus } from "../../base/common/errors.ts";
+import { BYPASS_GOVERNANCE, lockState } from "../../base/common/object_lock.ts";
 import { retry, retryPrepared } from "../../base/world/waiting.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../../client/file_system.ts";
@@ -33,7 +34,7 @@ import { S3Error } from "./errors.ts";
 import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
 import type { LeasedFiles } from "./leased_files.ts";
-import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
+import { type BucketLocks, newLock, ttlOutlasting } from "./locks.ts";
 import { HIDDEN, isDirectoryKey } from "./names.ts";
 import {
   CHANGED_TRIES,
@@ -106,12 +107,6 @@ const nullIfMissing = ignoring("NOT_FOUND", "INVALID_ARGUMENT");
 
 const attributeOf = ({ xattr }: FileStatus) => xattr.get(ATTRIBUTE) ?? new Uint8Array(0);
 
-/** What decides whether an object may be changed: which one it is, and its attributes and lock. */
-function seen(status: FileStatus): SeenPath {
-  const { path, id, revision } = status;
-  return { path, id, revision, xattr: new Map([[ATTRIBUTE, attributeOf(status)]]) };
-}
-
 /** Others have changed or replaced the object that a write was made from. */
 export class Overtaken extends S3Error {
   constructor() {
@@ -155,6 +150,14 @@ export class Objects {
     this.#options = options;
     this.#nowMs = options.nowMs;
     this.#whileAwaited = options.signal === undefined ? {} : { signal: options.signal };
+  }
+
+  /** What decides whether an object may be changed: which one it is, and its attributes. */
+  #seen(status: FileStatus): SeenPath {
+    const { path, id, revision } = status;
+    const xattr = new Map([[ATTRIBUTE, attributeOf(status)]]);
+    if (this.#options.overridesLocks) xattr.set(BYPASS_GOVERNANCE, new Uint8Array());
+    return { path, id, revision, xattr };
   }
 
   async layout(bucket: string): Promise<BucketLayout> {
@@ -270,7 +273,7 @@ export class Objects {
     locks.catch(() => undefined); // `xattr` reports it
     const lookAtKey = async (wasFree: boolean) => {
       if (condition.kind === "matches" || original !== undefined)
-        return seen(await this.#matching(bucket, key, condition, original));
+        return this.#seen(await this.#matching(bucket, key, condition, original));
       if ((await locks) === null && !layout.isMounted) return undefined;
       return wasFree ? null : this.#unlocked(bucket, key);
     };
@@ -324,7 +327,7 @@ export class Objects {
     const status = await this.placeOf(bucket, key);
     if (status === null) return null;
     await this.#requireUnlocked(bucket, key, status);
-    return seen(status);
+    return this.#seen(status);
   }
 
   /**
@@ -398,7 +401,7 @@ export class Objects {
     };
     const retries = { attemptsMax: CHANGED_TRIES, retryIf: isChanged };
     await retryPrepared(retries, prepare, ({ status, change }) => {
-      const target = { fileId: status.id, ifUnchanged: seen(status), ...this.#whileAwaited };
+      const target = { fileId: status.id, ifUnchanged: this.#seen(status), ...this.#whileAwaited };
       return this.files.setAttribute(status.path, change, target);
     });
   }
@@ -471,7 +474,7 @@ export class Objects {
     const { path, isDirectory } = status;
     // The removal is bound to an object seen while the client waited, so it may outlast that.
     this.#options.signal?.throwIfAborted();
-    const ifUnchanged = seen(status);
+    const ifUnchanged = this.#seen(status);
     try {
       await this.files.delete(path, { ifUnchanged });
     } catch (error) {

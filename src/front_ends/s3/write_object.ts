@@ -4,6 +4,7 @@
  */
 
 import { setMaxListeners } from "node:events";
+import type { ObjectLock } from "../../base/common/object_lock.ts";
 import { Semaphore } from "../../base/world/concurrency.ts";
 import { retry } from "../../base/world/waiting.ts";
 import type { XmlElement } from "../../base/world/xml.ts";
@@ -37,7 +38,7 @@ import {
   writeCondition,
 } from "./conditions.ts";
 import { invalidArgument, S3Error, s3ErrorOf } from "./errors.ts";
-import { lockOfHeaders, type ObjectLock } from "./locks.ts";
+import { lockOfHeaders } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
 import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";

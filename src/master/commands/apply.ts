@@ -60,6 +60,7 @@ import {
   unmount,
   updateMount,
 } from "./mount.ts";
+import { checkUnlocked } from "./object_locks.ts";
 import {
   checkPathConfiguration,
   removePathConfiguration,
@@ -305,6 +306,7 @@ export function applyEntry(
     checkGuard(editor.view, entry.guard);
     carryOut = check({ view: editor.view, mounts: editor.mounts(), principal }, command);
     checkHandedOver(editor.view, command);
+    checkUnlocked(editor.view, entry);
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     const { status, message, remedy, reason } = error;

@@ -22,7 +22,7 @@ import { attributesChanged } from "./posix/attributes.ts";
 type Xattr = Inode["xattr"];
 type XattrChange = Pick<CommandOf<"setXattr">, "strategy" | "xattr">;
 
-function changed(before: Xattr, { strategy, xattr }: XattrChange): Xattr {
+export function changedXattr(before: Xattr, { strategy, xattr }: XattrChange): Xattr {
   switch (strategy) {
     case "TRUNCATE":
       return xattr;
@@ -62,7 +62,7 @@ export function checkSetXattr(
 ): readonly InodeId[] {
   return checkEach(context, command.ids, (inode, walk) => {
     checkAccessTo(context.principal, walk, inode, WRITE);
-    checkXattrSize(walk.path, changed(inode.xattr, command));
+    checkXattrSize(walk.path, changedXattr(inode.xattr, command));
     return inode.id;
   });
 }
@@ -75,7 +75,7 @@ export function setXattr(
   const { editor } = context;
   for (const id of ids) {
     const inode = editor.view.existing(id);
-    editor.put({ ...inode, xattr: changed(inode.xattr, command) });
+    editor.put({ ...inode, xattr: changedXattr(inode.xattr, command) });
     attributesChanged(context, editor.view.existing(id));
   }
   return NOTHING;

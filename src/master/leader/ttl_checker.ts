@@ -22,6 +22,7 @@ import type { Timer } from "../../base/world/ports.ts";
 import { Turns } from "../../base/world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
+import { lockedWithin } from "../commands/object_locks.ts";
 import { movesStoredFile } from "../commands/posix/handover.ts";
 import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
@@ -314,7 +315,8 @@ export class TtlChecker {
   async #remove(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {
     const { state, reclaimer, onEvent } = this.#parts;
     const { view } = state;
-    const removed = action === "DELETE_ALLUXIO" ? await this.#evictable(listed) : listed;
+    const removed =
+      action === "DELETE_ALLUXIO" ? await this.#evictable(listed) : await this.#unlocked(listed);
     if (removed.length === 0) return;
     const context = { view, mounts: view.mounts(), principal: SYSTEM };
     for (const { path, inode } of removed) {
@@ -339,6 +341,16 @@ export class TtlChecker {
         if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
       });
     });
+  }
+
+  /** Leaves out paths with a locked object, which expire in a round after its lock. */
+  async #unlocked(listed: readonly Listed[]): Promise<readonly Listed[]> {
+    const { state, world } = this.#parts;
+    const parts = { view: state.view, pause: new Turns(world).pause };
+    const free: Listed[] = [];
+    for (const one of listed)
+      if ((await lockedWithin(parts, one.path, clusterMs(world.clock))) === null) free.push(one);
+    return free;
   }
 
   /** Leaves out paths with the only copy of an object's metadata, whose action becomes FREE. */

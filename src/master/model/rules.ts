@@ -85,6 +85,8 @@ export const SINCE = {
   droppedDigests: 17,
   /** A sync moves the times of what it changes, and a rewrite leaves those of its directory. */
   posixTimes: 17,
+  /** The object locks of the S3 API bind all commands. */
+  objectLocks: 17,
   /** A streamed file of Alluxio's client drops its blocks if more were handed out than it has. */
   surplusBlocks: 17,
 } as const;

@@ -13,9 +13,11 @@ import type { InodeId } from "../../../base/common/ids.ts";
 import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { mark } from "../../../base/common/marks.ts";
 import { childOf, type Path } from "../../../base/common/path.ts";
+import { clusterMs } from "../../../base/world/cluster_time.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { ifUnchanged } from "../../commands/if_unchanged.ts";
+import { checkTreeUnlocked } from "../../commands/object_locks.ts";
 import { handoversBefore } from "../../commands/posix/handover.ts";
 import { footprintOf } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
@@ -54,7 +56,7 @@ export class UserChanges {
 
   /** See `Proposer.change`. @throws RockpoolError also the store's refusal, or a timeout */
   async run(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
-    const { state, proposer, intents, shown, world } = this.#parts;
+    const { state, proposer, intents, shown, world, pause } = this.#parts;
     const begunMs = world.clock.wallMs() - (call.ageMs ?? 0);
     let command = ifUnchanged(call, wanted);
     // A retried call skips this, since its own change may be among those that wait.
@@ -62,6 +64,7 @@ export class UserChanges {
       requireCapacity(intents, state.view, command);
       command = (await prepare()) ?? command;
       shown.require(call, command);
+      await checkTreeUnlocked({ view: state.view, pause }, command, clusterMs(world.clock));
       const handovers = handoversBefore(state.view, command);
       if (handovers.length > 0) await this.#handOver(call, command, handovers);
       return command;
