@@ -1,10 +1,12 @@
 /**
- * A bucket that is created under the name of a partly mounted one has the keys of both.
+ * A partly mounted bucket cannot be created again. One that an earlier release has created has the
+ * keys of both.
  * @module
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type ListObjectsV2CommandInput, paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
+import { FileSystem } from "../../src/client/file_system.ts";
 import { FakeS3 } from "../../src/ufs/s3/s3_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
@@ -49,17 +51,23 @@ after(async () => {
   store.stop();
 });
 
-test("it is created once, and keeps its tags and CORS rules", async () => {
-  const TagSet = [{ Key: "team", Value: "lab" }];
-  const CORSRules = [{ AllowedMethods: ["GET"], AllowedOrigins: ["*"] }];
-  await s3.putBucketTagging({ Bucket, Tagging: { TagSet } });
-  await s3.putBucketCors({ Bucket, CORSConfiguration: { CORSRules } });
-  await assert.rejects(read("result"), { name: "AccessDenied" });
-  await s3.createBucket({ Bucket });
-  await assert.rejects(read("result"), { name: "NoSuchKey" });
+test("CreateBucket does not send other keys to another store", async () => {
   await assert.rejects(s3.createBucket({ Bucket }), { name: "BucketAlreadyOwnedByYou" });
-  assert.deepEqual((await s3.getBucketTagging({ Bucket })).TagSet, TagSet);
-  assert.deepEqual((await s3.getBucketCors({ Bucket })).CORSRules, CORSRules);
+  await assert.rejects(s3.putObject({ Bucket, Key: "result", Body: "x" }), {
+    name: "AccessDenied",
+  });
+});
+
+test("a directory beside the mounts is served", async (t) => {
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  t.after(() => files.close());
+  const xattr = new Map([["rockpool.s3.beside", Buffer.from("1")]]);
+  await files.createDirectory("/bucket", { xattr });
+  const isServed = () =>
+    read("result")
+      .catch(({ name }: Error) => name)
+      .then((name) => name === "NoSuchKey");
+  await cluster.until("the gateway knows the directory", isServed);
 });
 
 test("mounted keys stay in the store, and the others go to the directory", async () => {

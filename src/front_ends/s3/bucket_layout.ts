@@ -7,8 +7,8 @@
  *     mount                                  bucket   key             path
  *     s3://lake/warehouse at /warehouse      lake     warehouse/t/f   /warehouse/t/f
  *
- * CreateBucket adds a directory for the keys outside the mounts. It has the extended attribute
- * `rockpool.s3.beside`, and unlike other directories leaves the mounted prefixes visible.
+ * Upgraded clusters may have a directory for the keys outside the mounts. It has the extended
+ * attribute `rockpool.s3.beside`, and unlike other directories leaves the mounted prefixes visible.
  * @module
  */
 
@@ -37,7 +37,7 @@ type Query = Omit<ListingQuery, "root">;
 type ListDirectory = (query: ListingQuery) => AsyncIterable<readonly Listed[]>;
 type StatusOfMount = (prefix: string) => Promise<FileStatus>;
 
-export const BESIDE_MOUNTS = "rockpool.s3.beside";
+const BESIDE_MOUNTS = "rockpool.s3.beside";
 
 /** How long a gateway may miss a change of the mounts of a bucket that it serves. */
 const TTL_MS = 1000;
@@ -246,7 +246,7 @@ export class BucketLayouts {
   }
 }
 
-/** To be awaited after a mounted bucket has gained or lost its directory. */
+/** To be awaited after a mounted bucket has lost its directory. */
 export async function layoutForgottenByAll(): Promise<void> {
   await sleep(FORGOTTEN_MS);
 }

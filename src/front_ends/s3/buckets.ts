@@ -3,7 +3,6 @@
  * @module
  */
 
-import { isRockpoolError } from "../../base/common/errors.ts";
 import { uriEncode } from "../../base/common/uri_encode.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import { STAYS } from "../../client/options.ts";
@@ -12,9 +11,7 @@ import {
   encodeAttributes,
   NO_ATTRIBUTES,
   type ObjectAttributes,
-  type Xattr,
 } from "./attributes.ts";
-import { BESIDE_MOUNTS, layoutForgottenByAll } from "./bucket_layout.ts";
 import {
   checkOwner,
   describeBucket,
@@ -26,11 +23,10 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
-import { CORS_ATTRIBUTE } from "./cors.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys, type Listed, listKeys } from "./key_order.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import { bucketPath, isBucketName, isDirectoryKey, parentOf } from "./names.ts";
+import { isBucketName, isDirectoryKey, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
 import { asksPrivate, directoryMode, isPrivateMode } from "./protection.ts";
@@ -91,32 +87,11 @@ const OWNERSHIPS = [ENFORCED, "BucketOwnerPreferred", "ObjectWriter"];
 
 type Settings = Pick<ObjectAttributes, "tags" | "locks">;
 
-/** The new directory takes over the bucket's settings from its first mount. */
-function besideMounts({ xattr }: FileStatus, { tags, locks }: Settings): Xattr {
-  const former = decodeAttributes(xattr);
-  return new Map([
-    ...encodeAttributes({ tags: { ...former.tags, ...tags }, locks: former.locks ?? locks }),
-    ...[...xattr].filter(([name]) => name === CORS_ATTRIBUTE),
-    [BESIDE_MOUNTS, Buffer.from("1")],
-  ]);
-}
-
-/** @throws RockpoolError ALREADY_EXISTS, also for a mounted bucket that admits no directory */
+/** @throws RockpoolError ALREADY_EXISTS, also for a bucket of which any part is mounted */
 async function makeDirectory({ request, objects, bucket }: S3Call, settings: Settings) {
   const options = { ...STAYS, ...directoryMode(asksPrivate(request)), isRecursive: false };
-  const make = (path: string, xattr: Xattr) =>
-    objects.files.createDirectory(path, { ...options, xattr });
-  const layout = await objects.layout(bucket);
-  if (layout.hasDirectory || !layout.admitsDirectory)
-    return make(layout.directory(), encodeAttributes(settings));
-  try {
-    await make(bucketPath(bucket), besideMounts(await objects.bucket(bucket), settings));
-  } catch (error) {
-    // The loser of a race goes on to use the bucket, too.
-    if (isRockpoolError(error, "ALREADY_EXISTS")) await layoutForgottenByAll();
-    throw error;
-  }
-  await layoutForgottenByAll();
+  const path = (await objects.layout(bucket)).directory();
+  await objects.files.createDirectory(path, { ...options, xattr: encodeAttributes(settings) });
 }
 
 export const createBucket: Handler = async (call) => {
