@@ -32,7 +32,7 @@ export class BucketHeaders {
     return (await this.#call(GetHeaders, { ...this.#fileOf(status), ...how })).headers;
   }
 
-  /** Does nothing if the bucket refuses tags, or has another version. */
+  /** Does nothing if the bucket is of a kind without tags, or has another version. */
   async setTags(status: FileStatus, tags: ReadonlyMap<string, string>): Promise<void> {
     await this.#call(SetTags, { ...this.#fileOf(status), tags });
   }

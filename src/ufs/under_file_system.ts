@@ -463,7 +463,7 @@ export interface Headers {
   known(version: ObjectVersion): ObjectHeaders | undefined;
   /** None when the store has another version. */
   fetch(version: ObjectVersion, withTags: boolean): Promise<ObjectHeaders>;
-  /** Does nothing when the store has another version, or refuses tags. */
+  /** Does nothing when the store has another version, or is of a kind that has no tags. */
   setTags(version: ObjectVersion, tags: ReadonlyMap<string, string>): Promise<void>;
 }
 

@@ -266,7 +266,7 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       }
     });
 
-    test("copies and tags of cached objects do not wait for a silent bucket", async (t) => {
+    test("copies of cached objects do not wait for a silent bucket, and new tags do", async (t) => {
       const [model, queued] = [
         { Bucket, Key: "silent/model" },
         { Bucket, Key: "silent/new" },
@@ -278,17 +278,28 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       const resume = minio.silence();
       t.after(resume);
       const copy = { Bucket: "own", Key: "model" };
-      await Promise.all([
-        through.copyObject({ ...copy, CopySource: "cached/silent/model" }),
-        through.putObjectTagging({ ...queued, Tagging: { TagSet: [{ Key: "e", Value: "f" }] } }),
-      ]);
+      const Tagging = { TagSet: [{ Key: "e", Value: "f" }] };
+      const tagged = through.putObjectTagging({ ...queued, Tagging }).then(() => "tagged");
+      await through.copyObject({ ...copy, CopySource: "cached/silent/model" });
       assert.deepEqual(
         [await stateOf(through, model), await stateOf(through, copy)],
         [before, before],
       );
+      assert.equal(await Promise.race([tagged, "waiting"]), "waiting");
       resume();
-      const isTagged = async () => `${await outcome(tagsOf(minio.client, queued))}` === "e=f";
-      await cluster.until("the bucket has the tags", isTagged);
+      await tagged;
+      assert.deepEqual(await tagsOf(minio.client, queued), ["e=f"]);
+    });
+
+    test("tags that others set in the bucket show, also those of an upload", async () => {
+      const object = { Bucket, Key: "scanned" };
+      await through.putObject({ ...object, Body: "x", Tagging: "scan=pending" });
+      await stored(object.Key);
+      const Tagging = { TagSet: [{ Key: "scan", Value: "infected" }] };
+      await minio.client.putObjectTagging({ ...object, Tagging });
+      assert.deepEqual(await tagsOf(through, object), ["scan=infected"]);
+      await minio.client.deleteObjectTagging(object);
+      assert.deepEqual(await tagsOf(through, object), []);
     });
 
     // Not among the seeded calls, since MinIO's copies drop it.

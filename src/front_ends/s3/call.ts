@@ -12,7 +12,6 @@ import { invalidArgument, S3Error } from "./errors.ts";
 import type { Objects } from "./objects.ts";
 import type { S3Request } from "./request.ts";
 import type { SmallObjects } from "./small_objects.ts";
-import type { TagQueue } from "./tag_queue.ts";
 import type { Uploads } from "./uploads.ts";
 import { type XmlValue, xmlDocument } from "./xml.ts";
 
@@ -30,7 +29,6 @@ export type S3Call = {
   readonly uploads: Uploads;
   readonly smallObjects: SmallObjects;
   readonly headerCache: HeaderCache;
-  readonly tagQueue: TagQueue;
   /** The time at which the request came. */
   readonly nowMs: number;
   /** The region that this service claims to be. */

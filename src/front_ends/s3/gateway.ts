@@ -46,7 +46,6 @@ import { checkProtections, ENCRYPTION_HEADER, type ProtectionRules } from "./pro
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { SmallObjects } from "./small_objects.ts";
-import { TagQueue } from "./tag_queue.ts";
 import { Uploads } from "./uploads.ts";
 import { XML_HEAD, xmlError } from "./xml.ts";
 
@@ -150,16 +149,12 @@ export class S3Gateway {
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
   readonly #headerCache = new HeaderCache();
-  readonly #tagQueue: TagQueue;
   readonly #leases: LeasedFiles;
   readonly #layouts: BucketLayouts | undefined;
   readonly #mutexes = new Semaphores<string>(1);
 
   constructor(options: S3GatewayOptions) {
     this.#options = options;
-    this.#tagQueue = new TagQueue(options.clients, (error) =>
-      options.onEvent({ kind: "s3Failed", operation: "PutObjectTagging", error }),
-    );
     this.#leases = new LeasedFiles(options.clients, options.serviceUser);
     this.#layouts = options.servesMountedBuckets === true ? new BucketLayouts() : undefined;
     this.#connections = new Connections(CONNECTIONS_MAX, () => performance.now());
@@ -216,7 +211,6 @@ export class S3Gateway {
     });
     // Their clients remove what is half written.
     await settlesWithin(Promise.all(this.#serving), CLEAN_UP_MS);
-    await this.#tagQueue.close();
     await this.#options.clients.close();
   }
 
@@ -320,7 +314,6 @@ export class S3Gateway {
       uploads: new Uploads(objects, nowMs),
       smallObjects: this.#smallObjects,
       headerCache: this.#headerCache,
-      tagQueue: this.#tagQueue,
       nowMs: nowMs(),
       region: this.#options.rules().region ?? DEFAULT_REGION,
       inTurn: (key, work) => this.#mutexes.run(key, work),

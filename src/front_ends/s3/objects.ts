@@ -414,13 +414,16 @@ export class Objects {
   async describe(
     bucket: string,
     key: string,
-    changeOf: (attributes: ObjectAttributes) => Promise<Partial<ObjectAttributes>>,
+    changeOf: (
+      attributes: ObjectAttributes,
+      status: FileStatus,
+    ) => Promise<Partial<ObjectAttributes>>,
   ): Promise<void> {
     const look = async () => (await this.get(bucket, key)).status;
     await this.#change(look, async (status) => {
       const { etag } = objectOf(key, status);
       const attributes = await exactAttributes(this.files, status);
-      return encodeAttributes({ ...attributes, etag, ...(await changeOf(attributes)) });
+      return encodeAttributes({ ...attributes, etag, ...(await changeOf(attributes, status)) });
     });
   }
 

@@ -14,9 +14,12 @@ import {
   TAGGING,
 } from "../../base/common/object_headers.ts";
 import type { HeaderCache } from "../../base/world/header_cache.ts";
+import { orTimeout } from "../../base/world/waiting.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { ATTRIBUTE, decodeAttributes, type ObjectAttributes } from "./attributes.ts";
+
+const TAGS_WAIT_MS = 3000;
 
 export const isInBucket = ({ isDirectory, ufsPath }: FileStatus) =>
   !isDirectory && keepsHeaders(ufsPath);
@@ -46,6 +49,16 @@ export async function storedHeaders(
   return headers;
 }
 
+const tagsIn = (tagging: string | undefined) => Object.fromEntries(new URLSearchParams(tagging));
+
+/** Others may tag an object without changing its version. Null when its bucket does not tell. */
+async function currentTags(files: FileSystem, status: FileStatus) {
+  if (!isInBucket(status) || !status.isPersisted) return null;
+  const asked = files.bucketHeaders.get(status, { isExact: true }).catch(ignoring());
+  const tagging = (await orTimeout(asked, TAGS_WAIT_MS))?.get(TAGGING);
+  return tagging === undefined ? null : tagsIn(tagging);
+}
+
 /**
  * For copies and tags: what the bucket has now, or was last seen to have. They never go without.
  */
@@ -54,7 +67,8 @@ export async function exactAttributes(
   status: FileStatus,
 ): Promise<ObjectAttributes> {
   const attributes = decodeAttributes(status.xattr);
-  if (!isDescribedByBucket(status)) return attributes;
+  if (!isDescribedByBucket(status))
+    return { ...attributes, tags: (await currentTags(files, status)) ?? attributes.tags };
   const stored = isStored(status)
     ? await files.bucketHeaders.get(status, { isExact: true }).catch(ignoring("UNIMPLEMENTED"))
     : typeByExtension(status.path);
@@ -64,6 +78,6 @@ export async function exactAttributes(
     ...attributes,
     headers: Object.fromEntries(all.filter(([name]) => CONTENT_HEADERS.includes(name))),
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META.length), value])),
-    tags: Object.fromEntries(new URLSearchParams(stored?.get(TAGGING))),
+    tags: tagsIn(stored?.get(TAGGING)),
   };
 }

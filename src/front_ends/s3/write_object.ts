@@ -14,7 +14,6 @@ import {
   checkOwner,
   checksumElements,
   checksumHeaders,
-  describe,
   type Handler,
   isoTime,
   NO_CONTENT,
@@ -46,6 +45,7 @@ import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
 import { withKeepAlive } from "./slow_reply.ts";
 import { exactAttributes } from "./stored_headers.ts";
+import { setTags } from "./stored_tags.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
 import { childrenOf, parseXmlAs, textOf } from "./xml.ts";
 
@@ -386,13 +386,6 @@ export const getTagging: Handler = async ({ objects, bucket, key }) => {
   const attributes = await exactAttributes(objects.files, (await objects.get(bucket, key)).status);
   return xmlReply("Tagging", { TagSet: tagSet(attributes.tags) });
 };
-
-async function setTags(call: S3Call, tags: ObjectAttributes["tags"]): Promise<void> {
-  const { objects, bucket, key } = call;
-  await describe(call, async () => ({ tags }));
-  const object = await objects.find(bucket, key);
-  if (object !== null) await call.tagQueue.add(call.user, object.status);
-}
 
 export const putTagging: Handler = async (call) => {
   const { bucket, body } = call;

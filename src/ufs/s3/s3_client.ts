@@ -38,6 +38,7 @@ import {
   lookAt,
   notesForCopy,
   PART_BYTES_MIN,
+  storageClassOf,
 } from "./s3_copy_notes.ts";
 import type { Changing, PutInput } from "./s3_direct_changes.ts";
 import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encryption.ts";
@@ -45,8 +46,7 @@ import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import {
   headerFields,
   nullIfRefused,
-  withAcceptedHeaders,
-  withUsableKey,
+  blamingHeaders,
 } from "./s3_header_fields.ts";
 import {
   corrected,
@@ -332,23 +332,22 @@ export class S3Bucket {
       original.lengthBytes > PART_BYTES_MIN &&
       etagsIn(look.found).formerEtags.length > 0;
     const isNoted = look !== null && (changes || renews);
-    const copyWith = (encryption: typeof own, notes: CopyFields, over: Replaces) => {
+    const StorageClass = look === null ? undefined : storageClassOf(look);
+    const copy = (notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
       return this.#copyOver(over, (onTarget) =>
         copyOfVersion(this, { key: from, etag }, (onOriginal) =>
           this.#copy(
             from,
             to,
-            { ...this.#sealed(encryption), ...notes, ...onTarget, ...onOriginal },
+            { ...this.#sealed(own), StorageClass, ...notes, ...onTarget, ...onOriginal },
             confirmEach,
           ),
         ),
-      );
+      ).catch(blamingHeaders(NO_HEADERS, own));
     };
-    const copy = (notes: CopyFields, over: Replaces) =>
-      withUsableKey(this.#at(to), own, (encryption) => copyWith(encryption, notes, over));
     const made = await copy(isNoted ? notesBy(look) : {}, replaces);
-    if (own === undefined) this.noteWithoutKey(made);
+    if (own === undefined && StorageClass === undefined) this.noteWithoutKey(made);
     if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     const again = await this.#look(from, etag);
@@ -373,7 +372,7 @@ export class S3Bucket {
     return mayNeedNotes || mayHaveKey ? this.#look(from, etag) : null;
   }
 
-  /** Spares the copies of an object a HEAD: it has no KMS key of its own. */
+  /** Spares the copies of an object a HEAD: it has no KMS key or storage class of its own. */
   noteWithoutKey(etag: string): void {
     if (this.traits.hasKms && etag !== "") this.#keylessEtags.set(etag, true);
   }
@@ -458,9 +457,9 @@ export class S3Bucket {
     const tags = Number(look.headers[TAG_COUNT]) > 0 ? await this.tags(from) : null;
     const headers = tags === null ? NO_HEADERS : new Map([[TAGGING, taggingOf(tags)]]);
     const fields = notesForCopy(look, etag) ?? fieldsForCopy(look);
-    return withUsableKey(this.#at(to), ownEncryptionOf(look), (encryption) =>
-      this.begin(to, maker, headers, { ...fields, ...this.#sealed(encryption) }),
-    );
+    const own = ownEncryptionOf(look);
+    const kept = { ...fields, ...this.#sealed(own), StorageClass: storageClassOf(look) };
+    return this.begin(to, maker, headers, kept).catch(blamingHeaders(NO_HEADERS, own));
   }
 
   /**
@@ -667,17 +666,15 @@ export class S3Bucket {
     headers = NO_HEADERS,
     notes: Partial<CreateMultipartUploadCommandInput> = {},
   ): Promise<string> {
-    const { UploadId } = await withAcceptedHeaders(this.#at(key), headers, (accepted) => {
-      const fields = headerFields(accepted, this.traits);
-      const given = { ...fields.Metadata, ...notes.Metadata };
-      const marked = { ...given, [MAKER]: maker };
-      // The metadata of others may leave no room. A copy is recognized by its ETag, too.
-      const Metadata = maker.startsWith(COPY_MAKER) && !fitsMetadata(marked) ? given : marked;
-      const input = { ...this.#key(key), ...this.#sealed(), ...fields, ...notes, Metadata };
-      return this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-        client.send(new sdk.CreateMultipartUploadCommand(input)),
-      );
-    });
+    const fields = headerFields(headers, this.traits);
+    const given = { ...fields.Metadata, ...notes.Metadata };
+    const marked = { ...given, [MAKER]: maker };
+    // The metadata of others may leave no room. A copy is recognized by its ETag, too.
+    const Metadata = maker.startsWith(COPY_MAKER) && !fitsMetadata(marked) ? given : marked;
+    const input = { ...this.#key(key), ...this.#sealed(), ...fields, ...notes, Metadata };
+    const { UploadId } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(new sdk.CreateMultipartUploadCommand(input)),
+    ).catch(blamingHeaders(headers));
     if (UploadId !== undefined) return UploadId;
     throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
   }

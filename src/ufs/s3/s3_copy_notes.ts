@@ -76,6 +76,20 @@ export function fitsMetadata(metadata: Readonly<Record<string, string>>): boolea
   return Buffer.byteLength(pairs.join("")) <= METADATA_BYTES_MAX;
 }
 
+/** Archives are not among them, since the copy could not be read; nor are MinIO's own tiers. */
+const KEPT_CLASSES = [
+  "STANDARD_IA",
+  "ONEZONE_IA",
+  "INTELLIGENT_TIERING",
+  "GLACIER_IR",
+  "REDUCED_REDUNDANCY",
+];
+
+/** A copy has the standard class unless it names its original's. */
+export function storageClassOf({ found: { StorageClass } }: Look) {
+  return KEPT_CLASSES.includes(StorageClass ?? "") ? StorageClass : undefined;
+}
+
 /** The headers and metadata of an object, for a copy that has to send them again. */
 export function fieldsForCopy({ found }: Look) {
   const text = (header: string | undefined) => header && textOf(header);

@@ -2,16 +2,14 @@
  * Converts an object's headers from a store's answers, and to the SDK's requests.
  * @module
  */
-import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
-import { messageOf } from "../../base/common/errors.ts";
+import { usesKms } from "../../base/common/encryption.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import {
   CONTENT_HEADERS,
-  isEncryptionHeader,
   META,
   type ObjectHeaders,
   TAG_COUNT,
   TAGGING,
-  withoutHeaders,
 } from "../../base/common/object_headers.ts";
 import { isFinal } from "../store_error.ts";
 import { encryptionFields, encryptionIn, encryptionMark } from "./s3_encryption.ts";
@@ -22,8 +20,6 @@ export type RawHeaders = Iterable<readonly [string, unknown]>;
 
 /** The driver's own metadata, which clients neither see nor set. */
 const OWN = `${META}rockpool-`;
-/** S3 takes 2 KiB, of which the notes of later renames need the rest. */
-const METADATA_BYTES_MAX = 1600;
 const PRINTABLE = /^[ -~]*$/;
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 const REFUSALS = ["PERMISSION_DENIED", "INVALID_ARGUMENT", "UNIMPLEMENTED"];
@@ -47,7 +43,7 @@ function metadataOf(headers: ObjectHeaders): Record<string, string> {
   const pairs = [...headers]
     .filter(([name]) => isMetadata(name) && TOKEN.test(name))
     .map(([name, value]) => [name.slice(META.length), encoded(value)] as const);
-  return pairs.flat().join("").length > METADATA_BYTES_MAX ? {} : Object.fromEntries(pairs);
+  return Object.fromEntries(pairs);
 }
 
 export function dateOf(text = ""): Date | undefined {
@@ -79,57 +75,23 @@ const isRefusal = (error: unknown) => isFinal(error) && REFUSALS.includes(error.
 export const nullIfRefused = (error: unknown) => (isRefusal(error) ? null : Promise.reject(error));
 
 /**
- * A copy or next version keeps the KMS key of its original if the credentials may encrypt with
- * that. Otherwise it gets the encryption of the mount or the bucket, with a warning.
- * @param place that of the new object
+ * Names what a refused write has asked for besides its bytes, since stores do not. The write is
+ * not repeated without it: others rely on tags, and a key protects the bytes.
  */
-export async function withUsableKey<T>(
-  place: string,
-  inherited: ServerEncryption | undefined,
-  send: (encryption: ServerEncryption | undefined) => Promise<T>,
-): Promise<T> {
-  try {
-    return await send(inherited);
-  } catch (error) {
-    if (!usesKms(inherited) || !isRefusal(error)) throw error;
-    const result = await send(undefined);
-    const message = `${place} does not keep the KMS key ${inherited?.keyId ?? "of its original"}: ${messageOf(error)}`;
-    process.emitWarning(message, { code: "ROCKPOOL_KMS_KEY_REFUSED" });
-    return result;
-  }
-}
-
-/**
- * The bytes matter more: a refused write is repeated without tags, and then without headers. Only
- * if it fails even so is the inherited key given up.
- */
-export function withAcceptedHeaders<T>(
-  place: string,
-  headers: ObjectHeaders,
-  send: (headers: ObjectHeaders) => Promise<T>,
-): Promise<T> {
-  return withUsableKey(place, encryptionIn(headers), (encryption) =>
-    withFewerHeaders(encryption ? headers : withoutHeaders(headers, isEncryptionHeader), send),
-  );
-}
-
-async function withFewerHeaders<T>(
-  headers: ObjectHeaders,
-  send: (headers: ObjectHeaders) => Promise<T>,
-): Promise<T> {
-  try {
-    return await send(headers);
-  } catch (error) {
-    const isPlain = [...headers].every(
-      ([name, value]) =>
-        isEncryptionHeader(name) || (name === "content-type" && value.length < 256),
+export function blamingHeaders(headers: ObjectHeaders, encryption = encryptionIn(headers)) {
+  return (error: unknown): never => {
+    const needs = [
+      ...(headers.get(TAGGING) ? ["s3:PutObjectTagging, for the object's tags"] : []),
+      ...(usesKms(encryption)
+        ? [`kms:GenerateDataKey for its key ${encryption?.keyId ?? ""}`]
+        : []),
+    ];
+    if (needs.length === 0 || !isFinal(error) || error.status !== "PERMISSION_DENIED") throw error;
+    throw new RockpoolError(
+      error.status,
+      `${error.message}. This write also needs ${needs.join(", and ")}`,
+      "Allow the mount's credentials that, or write the bytes to a new file",
+      { cause: error },
     );
-    if (!isRefusal(error) || isPlain) throw error;
-    if (!headers.has(TAGGING))
-      return send(withoutHeaders(headers, (name) => !isEncryptionHeader(name)));
-    return withFewerHeaders(
-      withoutHeaders(headers, (name) => name === TAGGING),
-      send,
-    );
-  }
+  };
 }

@@ -18,7 +18,7 @@ async function started(t: TestContext) {
   return { s3, store: new S3UnderFileSystem("/", s3.options) };
 }
 
-test("an object is stored without the headers that its bucket refuses", async (t) => {
+test("a write has all its metadata and tags, or fails", async (t) => {
   const { s3, store } = await started(t);
   const own = new Map([
     ["x-amz-tagging", "a=b"],
@@ -26,20 +26,25 @@ test("an object is stored without the headers that its bucket refuses", async (t
     ["x-amz-meta-rockpool-former-etags", "another"],
     ["content-language", "a\r\nb"],
   ]);
-  for (const [refused, wanted] of [
-    ["none", ["a=b", "=?UTF-8?B?w7wK?="]],
-    ["x-amz-tagging", ["=?UTF-8?B?w7wK?="]],
-    ["x-amz-meta-name", []],
-  ] as const) {
-    let sent: unknown;
-    s3.gate = ({ method, headers }) => {
-      if (method === "PUT") sent = [...own.keys()].flatMap((name) => headers[name] ?? []);
-      return refused in headers ? { status: 403, code: "AccessDenied" } : null;
-    };
-    const options = { key: "k", replaces: false, headers: { own, inherits: false } };
-    await store.publish({ kind: "inline", bytes: Buffer.from("x") }, `/${refused}`, options);
-    assert.deepEqual([sent, s3.objects.has(refused)], [wanted, true]);
+  own.set("x-amz-meta-long", "x".repeat(1900));
+  const options = { key: "k", replaces: false, headers: { own, inherits: false } };
+  const publish = (path: string) =>
+    store.publish({ kind: "inline", bytes: Buffer.from("x") }, path, options);
+  let sent: unknown;
+  s3.gate = ({ method, headers }) => {
+    if (method === "PUT") sent = [...own.keys()].flatMap((name) => headers[name] ?? []);
+    return null;
+  };
+  await publish("/whole");
+  assert.deepEqual(sent, ["a=b", "=?UTF-8?B?w7wK?=", "x".repeat(1900)]);
+  for (const refused of ["x-amz-tagging", "x-amz-meta-name"]) {
+    s3.gate = ({ headers }) => (refused in headers ? { status: 403, code: "AccessDenied" } : null);
+    await assert.rejects(publish("/f"), {
+      status: "PERMISSION_DENIED",
+      message: /PutObjectTagging/,
+    });
   }
+  assert.deepEqual([...s3.objects.keys()], ["whole"]);
 });
 
 test("tags are not sent to a server that would take them for the object's bytes", async (t) => {
@@ -51,8 +56,9 @@ test("tags are not sent to a server that would take them for the object's bytes"
     return null;
   };
   const version = { path: "/f", fingerprint: "", modifiedMs: 0 };
-  await store.capabilities.headers?.setTags(version, new Map([["a", "b"]]));
-  assert.deepEqual(methods, ["GET"]);
+  const tagging = async () => store.capabilities.headers?.setTags(version, new Map([["a", "b"]]));
+  await assert.rejects(tagging, /has no tags/);
+  assert.deepEqual(methods, ["GET", "HEAD"]);
 });
 
 test("a rename looks for a KMS key only where an ETag is not known to be a digest", async (t) => {
@@ -95,26 +101,25 @@ test("a rewrite keeps no digest under any name, and an encoding that its bytes s
   assert.deepEqual(keptFor(gzipSync("packed")), [...others, "content-encoding"]);
 });
 
-for (const isUsable of [true, false])
-  test(`an inherited KMS key is ${isUsable ? "kept" : "given up with a warning if it is refused"}`, async (t) => {
-    const { s3, store } = await started(t);
-    const warn = t.mock.method(process, "emitWarning", () => {});
+for (const copyPartBytes of [100, 2])
+  test(`a rename in parts of ${copyPartBytes} bytes keeps key and storage class, or fails`, async (t) => {
+    const { s3 } = await started(t);
+    const store = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1, copyPartBytes });
     const keyId = `${ENCRYPTION}-aws-kms-key-id`;
-    const own = new Map([
-      [ENCRYPTION, "aws:kms"],
-      [keyId, "partner"],
-      ["cache-control", "none"],
-    ]);
-    let sent: unknown;
-    s3.gate = ({ method, headers }) => {
-      if (method === "PUT") sent = [headers[keyId], headers["cache-control"]];
-      return keyId in headers && !isUsable ? { status: 403, code: "AccessDenied" } : null;
+    const notes = {
+      [ENCRYPTION]: "aws:kms",
+      [keyId]: "partner",
+      "x-amz-storage-class": "STANDARD_IA",
     };
-    const options = { key: "k", replaces: false, headers: { own, inherits: false } };
-    await store.publish({ kind: "inline", bytes: Buffer.from("x") }, "/f", options);
-    assert.deepEqual(sent, [isUsable ? "partner" : undefined, "none"]);
-    const warnings = warn.mock.calls.filter((call) =>
-      /KMS key partner/.test(`${call.arguments[0]}`),
-    );
-    assert.equal(warnings.length, isUsable ? 0 : 1);
+    s3.objects.set("f", { bytes: Buffer.from("bytes"), maker: undefined, notes });
+    s3.gate = ({ headers }) => (keyId in headers ? { status: 403, code: "AccessDenied" } : null);
+    await assert.rejects(store.rename("/f", "/g"), /kms:GenerateDataKey for its key partner/);
+    assert.deepEqual(s3.texts, { f: "bytes" });
+    const sent: unknown[] = [];
+    s3.gate = ({ headers }) => {
+      if (keyId in headers) sent.push(headers[keyId], headers["x-amz-storage-class"]);
+      return null;
+    };
+    await store.rename("/f", "/g");
+    assert.deepEqual(sent, ["partner", "STANDARD_IA"]);
   });

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { RockpoolError } from "../../base/common/errors.ts";
 import { typeByExtension } from "../../base/common/media_types.ts";
 import {
   type ContentChange,
@@ -66,10 +67,16 @@ export class S3Headers implements Headers {
 
   async setTags({ path, fingerprint }: ObjectVersion, tags: ObjectHeaders): Promise<void> {
     const key = keyOf(path);
+    if (!this.#bucket.traits.hasTags) return;
     // A server without tags might take the request for an upload.
-    if ((await this.#bucket.tags(key)) === null) return;
+    const hasTags = (await this.#bucket.tags(key)) !== null;
     if ((await this.#head(key, fingerprint)) === null) return;
-    await this.#bucket.putTags(key, tags).catch(nullIfRefused);
+    if (hasTags) return this.#bucket.putTags(key, tags);
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot tag ${this.#bucket.uri}/${key}: the store has no tags, or does not show them`,
+      "Allow the mount's credentials s3:GetObjectTagging and s3:PutObjectTagging",
+    );
   }
 
   /** The headers with which an object is to be written. */
@@ -96,8 +103,8 @@ export class S3Headers implements Headers {
   }
 
   async #withTags(key: string, headers: ObjectHeaders): Promise<ObjectHeaders> {
-    const tagging = taggingOf((await this.#bucket.tags(key)) ?? []);
-    return tagging === "" ? headers : new Map(headers).set(TAGGING, tagging);
+    const tags = await this.#bucket.tags(key);
+    return tags === null ? headers : new Map(headers).set(TAGGING, taggingOf(tags));
   }
 
   /** The same bytes may be uploaded again with other headers, and get the same etag. */

@@ -21,7 +21,7 @@ import { isUnknownCall, type ObjectBucket } from "./s3_client.ts";
 import type { S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
-import { withAcceptedHeaders } from "./s3_header_fields.ts";
+import { blamingHeaders } from "./s3_header_fields.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import { fileOf } from "./s3_known.ts";
 import { bare } from "./s3_listing.ts";
@@ -157,10 +157,7 @@ export class Publication {
   }
 
   #request(replaces: Replaces): Promise<string> {
-    const place = `${this.#bucket.uri}/${this.#key}`;
-    return withAcceptedHeaders(place, this.#headers, (headers) =>
-      this.#requestWith(replaces, headers),
-    );
+    return this.#requestWith(replaces, this.#headers).catch(blamingHeaders(this.#headers));
   }
 
   async #requestWith(replaces: Replaces, headers: ObjectHeaders): Promise<string> {

@@ -27,7 +27,7 @@ import {
 import type { ObjectBucket, S3Part } from "./s3_client.ts";
 import { copyPrefix } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
-import { withAcceptedHeaders } from "./s3_header_fields.ts";
+import { blamingHeaders } from "./s3_header_fields.ts";
 import { folderOf } from "./s3_keys.ts";
 import { ifAbsent, makeOnce, newMaker } from "./s3_making.ts";
 import type { Original } from "./s3_types.ts";
@@ -228,9 +228,7 @@ export class S3Writer implements UfsWriter {
   async #put(bytes: Uint8Array): Promise<void> {
     const { replaces, confirm, headers = NO_HEADERS } = this.#finish;
     if (replaces)
-      return withAcceptedHeaders(`${this.#bucket.uri}/${this.#key}`, headers, (some) =>
-        this.#bucket.put(this.#key, bytes, confirm, some),
-      );
+      return this.#bucket.put(this.#key, bytes, confirm, headers).catch(blamingHeaders(headers));
     await confirm?.();
     await this.#makeNew(async () => {
       this.#etag = await ifAbsent(this.#bucket, this.#key, (over) =>
