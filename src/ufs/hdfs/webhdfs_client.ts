@@ -114,6 +114,9 @@ const PAUSE_MAX_MS = 3000;
 /** How long the state of a name node counts. With Kerberos each question is a login. */
 const STATE_MS = { plain: 1000, kerberos: 10_000 };
 
+/** The type of each file that HDFS sends. */
+const BYTES = "application/octet-stream";
+
 /** The answer to a change was lost, so it is not known whether it was carried out. */
 export class UnknownOutcome extends RockpoolError {
   constructor(message: string) {
@@ -407,8 +410,8 @@ export async function openHdfsStream(
   const response = await answerTo(asked);
   if (response.statusCode !== 200)
     throw client.errorOf(`read ${path}`, response.statusCode ?? 0, parsed(await textOf(response)));
-  // HDFS sends each file as application/octet-stream.
-  if (!/^text\/html\b/i.test(response.headers["content-type"] ?? "")) return response;
+  const { "content-type": type = BYTES } = response.headers;
+  if (type.startsWith(BYTES)) return response;
   response.destroy();
   throw new RockpoolError(
     "UNAVAILABLE",

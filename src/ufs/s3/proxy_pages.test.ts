@@ -53,13 +53,32 @@ for (const [name, open] of Object.entries({ s3, azure }))
     await assert.rejects(bucket.remove("f"), AWAY);
   });
 
+test("s3: nor is a page of another type, or one with the headers of a static file", async () => {
+  const bucket = s3();
+  headers = { "content-type": "application/json" };
+  await assert.rejects(bucket.head("f"), AWAY);
+  await assert.rejects(bucket.get("f", { first: 0, last: 9 }, "etag"), AWAY);
+  for (headers of [headers, { etag: '"page"', "last-modified": "Wed, 21 Oct 2015 07:28:00 GMT" }]) {
+    await assert.rejects(bucket.put("f", Buffer.from("x")), AWAY);
+    await assert.rejects(bucket.remove("f"), AWAY);
+  }
+});
+
+test("s3: a page that answers only the GET does not pass for the object", async (t) => {
+  const bucket = s3();
+  headers = { etag: '"page"' };
+  t.mock.method(bucket, "head", async () => ({ etag: "etag", lengthBytes: 10 }));
+  await assert.rejects(bucket.get("f", { first: 0, last: 9 }, "etag"), /not confirmed/);
+});
+
 test("hdfs: a page is neither a file, nor a missing one, nor a success", async () => {
   const client = new WebHdfsClient({
     nameNodes: [new URL(endpoint).host],
     user: "u",
     uri: "hdfs://h",
   });
-  await assert.rejects(openHdfsStream(client, "/f", { first: 0, end: 9 }), AWAY);
+  for (headers of [{ "content-type": "text/plain" }, {}])
+    await assert.rejects(openHdfsStream(client, "/f", { first: 0, end: 9 }), AWAY);
   await assert.rejects(client.call("GET", "/f", "GETFILESTATUS", {}, true), AWAY);
   await assert.rejects(client.call("PUT", "/f", "RENAME", { destination: "/g" }, true), AWAY);
   await assert.rejects(client.call("DELETE", "/f", "DELETE", {}, true), AWAY);

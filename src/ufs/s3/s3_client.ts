@@ -43,11 +43,7 @@ import {
 import type { Changing, PutInput } from "./s3_direct_changes.ts";
 import { encryptionFields, encryptionMark, ownEncryptionOf } from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
-import {
-  headerFields,
-  nullIfRefused,
-  blamingHeaders,
-} from "./s3_header_fields.ts";
+import { blamingHeaders, headerFields, nullIfRefused } from "./s3_header_fields.ts";
 import {
   corrected,
   type HeadedObject,
@@ -61,7 +57,7 @@ import { bare, isAfter, type Listed, lastOf, pageOf, type S3Page } from "./s3_li
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { StoreFeature } from "./s3_mode.ts";
 import type { Found } from "./s3_operations.ts";
-import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
+import { type Pin, type PlacedRange, pinnedBody, requireLength } from "./s3_pinned_read.ts";
 import { listByProxy } from "./s3_proxied_listings.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
@@ -215,11 +211,12 @@ export class S3Bucket {
       let answer = await client.send(command, pin?.signal ? { abortSignal: pin.signal } : {});
       if (pin !== null) return pinnedBody(answer, { range, etag }, pin, this.#at(key));
       // Some stores ignore the condition. A proxy may change an etag, so the store is asked again.
-      if (etag !== null && answer.ETag?.includes(etag) === false) {
+      if (etag !== null && !(answer.ETag ?? "").includes(etag)) {
         // First: readers that each hold a connection and wait for a second one may never get it.
         if (answer.Body instanceof Readable) answer.Body.destroy();
-        await requireVersion(this, key, etag);
+        const { lengthBytes } = (await requireVersion(this, key, etag)) ?? {};
         answer = await client.send(command);
+        requireLength(answer, lengthBytes, this.#at(key));
       }
       const { Body, ContentRange, $metadata } = answer;
       if (!(Body instanceof Readable)) throw new Error("an answer without a body");

@@ -213,9 +213,13 @@ export const isPassingError = (error: unknown) => PASSING.test(reasonOf(error).c
 /** Headers of an object, or of a store itself. No store sends all of them. */
 const HEADER_OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
-export function isProxyPage(headers: ReadonlyMap<string, string>): boolean {
-  const isPage = /^text\/html\b/i.test(headers.get("content-type") ?? "");
-  return isPage && ![...headers.keys()].some((name) => HEADER_OF_STORE.test(name));
+/** @param isOfObject whether it answers a GET or HEAD; the success of a change has no page */
+export function isProxyPage(headers: ReadonlyMap<string, string>, isOfObject: boolean): boolean {
+  const isOfStore = [...headers.keys()].some((name) => HEADER_OF_STORE.test(name));
+  const type = headers.get("content-type");
+  if (type === undefined) return false;
+  if (isOfObject) return !isOfStore;
+  return headers.get("content-length") !== "0" && (!isOfStore || /^text\/html\b/i.test(type));
 }
 
 /**

@@ -56,6 +56,9 @@ type Answer = {
 const ATTEMPTS_MAX = 4;
 const BEYOND_ASCII = /\P{ASCII}/u;
 const ASKS_FOR_SUBRESOURCE = /^(GetObjectTagging|ListObjectAnnotations)/;
+const ASKS_FOR_OBJECT = /^(GetObject|HeadObject|GetObjectAnnotation)Command$/;
+/** Their callers look for the fields of the result. */
+const HAS_DOCUMENT = /^(CreateMultipartUpload|GetObjectTagging)Command$/;
 const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 /** The name of the first element of a document. */
 const ROOT = /<(?:\w+:)?(\w+)/;
@@ -202,7 +205,11 @@ function noticeErrors(client: Client): void {
           throw new RockpoolError("UNIMPLEMENTED", "The store does not know this call");
         }
         if (!ANSWERED_IN_XML.test(commandName)) {
-          if (!isProxyPage(new Map(Object.entries(response.headers)))) return result;
+          const headers = new Map(Object.entries(response.headers));
+          const isOfObject = ASKS_FOR_OBJECT.test(commandName);
+          const hasDocument =
+            HAS_DOCUMENT.test(commandName) && !/html/i.test(headers.get("content-type") ?? "");
+          if (hasDocument || !isProxyPage(headers, isOfObject)) return result;
           response.body.destroy();
           throw errorOfAnswer("");
         }

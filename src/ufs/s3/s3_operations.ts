@@ -154,7 +154,8 @@ function resultOf(outcome: SmallOutcome): ChangeResult | null {
   const body = outcome.body.toString();
   // A store may fail after it has sent the status 200. The SDK takes that for a 503.
   if (status < 300 && body.trimEnd().endsWith("</Error>")) return { status: 503, body };
-  return status < 300 && !isProxyPage(headers) ? bare(headers.get("etag")) : { status, body };
+  const isDone = status < 300 && (body === "" || !isProxyPage(headers, false));
+  return isDone ? bare(headers.get("etag")) : { status, body };
 }
 
 /** Null for an answer that does not describe an object, such as the page of a proxy. */

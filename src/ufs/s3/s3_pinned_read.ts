@@ -59,7 +59,19 @@ export function pinnedBody(
     return Body;
   }
   Body.destroy();
-  throw new RockpoolError(
+  throw unconfirmed(name);
+}
+
+/** For an answer with another etag than its object's, which may be the page of a proxy. */
+export function requireLength(answer: PinnedAnswer, lengthBytes: number | undefined, name: string) {
+  const { Body, ContentRange, ContentLength } = answer;
+  if (ContentRange !== undefined || ContentLength === lengthBytes) return;
+  if (Body instanceof Readable) Body.destroy();
+  throw unconfirmed(name);
+}
+
+function unconfirmed(name: string): RockpoolError {
+  return new RockpoolError(
     "FAILED_PRECONDITION",
     `The store has not confirmed the version of ${name}`,
     "Read it again",

@@ -13,12 +13,10 @@ import type { ObjectHeads, Replaces } from "./s3_types.ts";
  * Fails as the store's condition would, with S3Error 412.
  * @param etag undefined: there must be no object
  */
-export async function requireVersion(
-  bucket: ObjectHeads,
-  key: string,
-  etag: string | undefined,
-): Promise<void> {
-  if ((await bucket.head(key))?.etag !== etag) throw versionChanged(`${bucket.uri}/${key}`);
+export async function requireVersion(bucket: ObjectHeads, key: string, etag: string | undefined) {
+  const found = await bucket.head(key);
+  if (found?.etag !== etag) throw versionChanged(`${bucket.uri}/${key}`);
+  return found;
 }
 
 /**
