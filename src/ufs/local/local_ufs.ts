@@ -19,6 +19,7 @@
 import type { Stats } from "node:fs";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
+import { recentMounts } from "../../base/world/mount_table.ts";
 import { SharedCalls } from "../../base/world/shared_calls.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { ExactFolders } from "../exact_folders.ts";
@@ -88,6 +89,7 @@ import {
 import { LocalReaders, openFile, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
 import { syncPlace } from "./local_sync.ts";
+import { requireWritable } from "./local_unwritable.ts";
 import { LocalWriter } from "./local_writer.ts";
 import { LostCalls, type MountLook, type StepCheck } from "./lost_calls.ts";
 import { StoreLimiter } from "./store_limiter.ts";
@@ -264,6 +266,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     const folder = hold?.() ?? null;
     try {
       if (!this.#isInKnownRoot(folder?.realPath() ?? null)) await this.#checkLinks(path);
+      requireWritable(recentMounts(), this.#real(path));
       if (folder === null) await lookAnew(dirname(path));
       await this.#disks?.require(this.#root, path);
       if (folder === null) await this.#disks?.requireFolder(this.#root);

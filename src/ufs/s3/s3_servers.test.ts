@@ -135,3 +135,13 @@ test("codes within the status 200 that blame the store's load or a gateway pass"
     assert.deepEqual([status, message], ["UNAVAILABLE", `Cannot copy: ${code}: It's so`]);
   }
 });
+
+test("a server that stores a directory as a file makes none, and keeps no such file", async () => {
+  const store = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
+  s3.onAsk = () => {
+    if (s3.objects.delete("d/")) s3.put("d", "");
+  };
+  const making = store.createDirectory("/d", { owner: "", group: "", mode: 0o755 });
+  await assert.rejects(making, { status: "FAILED_PRECONDITION", message: /as a file/ });
+  assert.deepEqual(s3.texts, {});
+});

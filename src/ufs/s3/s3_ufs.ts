@@ -135,6 +135,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #renames = { halfDone: new Set<string>(), created: new Map<string, Versions>() };
   /** Whether the store has kept the word by which a writer recognizes its object. */
   #keepsWords = false;
+  /** Whether the store is known to take a key that ends in a slash for a directory. */
+  #keepsMarkers: boolean;
 
   /**
    * @param root absolute path of the mount's root within the bucket
@@ -160,6 +162,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     this.type = store?.type ?? options.dialect?.type ?? "s3";
     this.requestsMax = this.type === "s3" ? options.socketsMax : undefined;
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk, options.onModeChange);
+    this.#keepsMarkers = this.type !== "s3" || !options.endpoint;
     this.#root = keyOf(root);
     this.#parents = new S3Parents({ head: (key) => this.#fileAt(key) }, this.#root);
     this.#conditions = new S3Conditions(
@@ -374,6 +377,21 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (isPlaceKnown !== true) await this.#parents.requireNoFileAbove(key);
     await confirm?.();
     await this.#bucket.put(`${key}/`, new Uint8Array());
+    if (!this.#keepsMarkers) await this.#requireMarker(key, confirm);
+  }
+
+  /** `rclone serve s3` drops the slash, and leaves a file in the way of the directory. */
+  async #requireMarker(key: string, confirm: UfsConfirming["confirm"]): Promise<void> {
+    const file = await this.#fileAt(key);
+    this.#keepsMarkers = file === null;
+    if (file === null) return;
+    if (file.lengthBytes > 0) throw exists(`/${key}`, "is a file");
+    await this.#bucket.removeSeen(key, file.etag, confirm);
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot make ${this.#bucket.uri}/${key}/: this server stores a directory as a file`,
+      "Mount it with --readonly, or mount the store behind it",
+    );
   }
 
   async create(
