@@ -41,6 +41,16 @@ test("a name node that does not tell its state is believed unless another one is
   }
 });
 
+test("an observer is not believed as the only address either, unlike a gateway", async () => {
+  const ask = async (jmx: Page) => {
+    const nameNodes = [await startNameNode("only", jmx)];
+    const client = new WebHdfsClient({ nameNodes, user: "u", uri: "hdfs://fake" });
+    return client.call("GET", "/a", "GETFILESTATUS");
+  };
+  await assert.rejects(ask(tells("observer")), /observer/);
+  assert.equal(await ask((response) => response.writeHead(404).end()), "only");
+});
+
 test("a name node that is a standby right after its answer is not believed", async () => {
   assert.equal(await whoAnswers(tells("standby"), tells("active")), "second");
 });

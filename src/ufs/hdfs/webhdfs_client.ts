@@ -112,7 +112,7 @@ const ATTEMPTS_MAX = 8;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 3000;
 /** How long the state of a name node counts. With Kerberos each question is a login. */
-const STATE_MS = { plain: 1000, kerberos: 10_000 };
+const STATE_MS = { plain: 1000, kerberos: 10_000, alone: 60_000 };
 
 /** The type of each file that HDFS sends. */
 const BYTES = "application/octet-stream";
@@ -153,7 +153,8 @@ export class WebHdfsClient {
     const { caFile = null } = options;
     this.#login = kerberos === null ? null : new HdfsLogin(kerberos, caFile);
     this.#ca = caFile === null ? undefined : readFileSync(caFile, "utf8");
-    const keptMs = kerberos === null ? STATE_MS.plain : STATE_MS.kerberos;
+    const { plain, kerberos: slow, alone } = STATE_MS;
+    const keptMs = options.nameNodes.length === 1 ? alone : kerberos === null ? plain : slow;
     const stateOf = async (one: string) => (await this.#beanOf(one, STATE_BEAN))["State"];
     this.#observers = new HdfsObservers(options.nameNodes, stateOf, keptMs);
   }
@@ -240,7 +241,7 @@ export class WebHdfsClient {
     mayRepeat: boolean,
   ): Promise<Answer> {
     const answer = await this.#ask(nameNode, { method, path }, mayRepeat);
-    if (answer.kind !== "answer" || this.#options.nameNodes.length === 1) return answer;
+    if (answer.kind !== "answer") return answer;
     // An observer does not know a new token either, and says so before it refuses a change.
     const mayLag =
       (method === "GET" && path.startsWith(WEBHDFS)) ||
