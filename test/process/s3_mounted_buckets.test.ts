@@ -134,6 +134,21 @@ test("a directory of the bucket's name comes first", async () => {
   await cluster.until("the directory shows", async () => (await list({})).length === 0);
 });
 
+test("a link of s3fs reads as its target, also if it was listed as a file", async () => {
+  const notes = { "x-amz-meta-mode": `${0o120777}` };
+  store.put("a/one/s3fs/june.csv", "apple,3");
+  const link = { bytes: Buffer.from("june.csv"), maker: undefined, notes };
+  for (const name of ["looked", "listed"]) store.objects.set(`a/one/s3fs/${name}`, link);
+  store.objects.set("a/one/s3fs/uploaded", { ...link, maker: "rockpool" });
+  const cat = (name: string) => cluster.cli("fs", "cat", `/one/s3fs/${name}`);
+  assert.equal((await cat("looked")).stdout, "apple,3");
+  await cluster.cli("fs", "ls", "/one/s3fs");
+  assert.notEqual((await cat("listed")).stdout, "june.csv");
+  await cluster.cli("fs", "ls", "-f", "/one/s3fs");
+  assert.equal((await cat("listed")).stdout, "apple,3");
+  assert.equal((await cat("uploaded")).stdout, "june.csv");
+});
+
 test("an archived object is reported as such", async () => {
   store.put("a/two/cold", "bytes");
   store.archived.add("a/two/cold");

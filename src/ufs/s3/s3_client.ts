@@ -47,7 +47,6 @@ import { blamingHeaders, headerFields, nullIfRefused } from "./s3_header_fields.
 import {
   corrected,
   type HeadedObject,
-  MAKER,
   needsCorrection,
   nullIfUnlisted,
   objectOf,
@@ -63,7 +62,7 @@ import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import { type BucketTraits, traitsOf } from "./s3_traits.ts";
-import type { Original, Replaces, S3Object, S3Options } from "./s3_types.ts";
+import { MAKER, type Original, type Replaces, type S3Object, type S3Options } from "./s3_types.ts";
 import { UploadBody } from "./upload_body.ts";
 
 export type S3Part = { readonly number: number; readonly etag: string };

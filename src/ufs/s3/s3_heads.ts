@@ -7,11 +7,9 @@
 import type { HeadObjectCommandOutput } from "@aws-sdk/client-s3";
 import { etagsIn } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
+import { isLinkOfS3fs } from "./s3_links.ts";
 import { bare, type ListedKey, type S3Page } from "./s3_listing.ts";
-import type { S3Object } from "./s3_types.ts";
-
-/** The metadata that has the word of an object's writer. */
-export const MAKER = "rockpool-maker";
+import { MAKER, type S3Object } from "./s3_types.ts";
 
 /** An object before any correction. See `isFolderOnly`. */
 export type HeadedObject = S3Object & { readonly mayBeFolder?: true };
@@ -24,6 +22,9 @@ export function objectOf(found: HeadObjectCommandOutput): HeadedObject {
     maker: found.Metadata?.[MAKER] ?? null,
     isRecoded: found.ContentLength === undefined,
     ...etagsIn(found),
+    ...(isLinkOfS3fs((name) => found.Metadata?.[name], found.ContentLength ?? 0) && {
+      isLink: true,
+    }),
     ...(found.VersionId === "null" && found.ContentLength === 0 && { mayBeFolder: true }),
   };
 }

@@ -16,7 +16,7 @@ export type Pin = {
   readonly signal: AbortSignal | undefined;
   /** Called when the SDK has needed more than one attempt. It does not tell why. */
   readonly onRetried: () => void;
-  /** Gets the headers of an answer that has confirmed the version. */
+  /** Gets the headers of an answer that has confirmed the version. It may throw to refuse that. */
   readonly onHeaders?: (headers: RawHeaders) => void;
   /** See `ReadListener`. */
   readonly onCrcs?: ((crcs: Uint32Array) => void) | undefined;
@@ -55,8 +55,13 @@ export function pinnedBody(
       ? first === 0 && ContentLength === pin.lengthBytes
       : ContentRange === `bytes ${first}-${last}/${pin.lengthBytes}`;
   if (isRange && bare(ETag) === etag) {
-    if (Body instanceof IncomingMessage) pin.onHeaders?.(Object.entries(Body.headers));
-    return Body;
+    try {
+      if (Body instanceof IncomingMessage) pin.onHeaders?.(Object.entries(Body.headers));
+      return Body;
+    } catch (error) {
+      Body.destroy();
+      throw error;
+    }
   }
   Body.destroy();
   throw unconfirmed(name);

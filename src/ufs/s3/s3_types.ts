@@ -43,6 +43,9 @@ export type S3Options = MountEncryption & {
   readonly copyPartBytes?: number;
 };
 
+/** The metadata that has the word of an object's writer. */
+export const MAKER = "rockpool-maker";
+
 export type S3Object = S3ListedObject & {
   /** The random word that `putNew` or an upload stored with the object, to recognise it. */
   readonly maker: string | null;
@@ -54,6 +57,8 @@ export type S3Object = S3ListedObject & {
   readonly heldBy?: string | undefined;
   /** Whether reads give other bytes than those that are stored, such as unpacked ones. */
   readonly isRecoded?: boolean;
+  /** See s3_links.ts. */
+  readonly isLink?: true;
 };
 
 /** The version of an object that is to be copied. */

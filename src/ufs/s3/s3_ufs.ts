@@ -14,7 +14,7 @@
 
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
-import { NO_HEADERS } from "../../base/common/object_headers.ts";
+import { META, NO_HEADERS } from "../../base/common/object_headers.ts";
 import type { StagedUpload } from "../../base/common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
 import { forEachLimited } from "../../base/world/concurrency.ts";
@@ -56,7 +56,7 @@ import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version
 import { BucketChildren, type Child, isEmrMarker } from "./s3_children.ts";
 import { isUnknownCall, type ObjectBucket, REMOVED_AT_ONCE_MAX, S3Bucket } from "./s3_client.ts";
 import { S3Conditions } from "./s3_conditions.ts";
-import { S3Copier } from "./s3_copy.ts";
+import { readRange, S3Copier } from "./s3_copy.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { isThrottling } from "./s3_errors.ts";
@@ -72,6 +72,7 @@ import {
   requireFitting,
 } from "./s3_keys.ts";
 import { fileOf, findUnknownBelow, removeKnownBelow } from "./s3_known.ts";
+import { isLinkOfS3fs, isNoFile } from "./s3_links.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import { LongListings, PAGES_AHEAD } from "./s3_long_listings.ts";
 import { type Move, S3Mover } from "./s3_move.ts";
@@ -223,7 +224,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     const found = key === this.#root ? null : await this.#bucket.lookUp?.(key, !expectsFile);
     if (found === null || found === undefined) return this.#statusByParts(key, expectsFile);
-    if (typeof found === "object") return this.#fileStatus(nameOf(key), found);
+    if (typeof found === "object") return this.#statusOfObject(key, found);
     const isDirectory = found === "noObject" ? await this.#isDirectory(key) : found === "directory";
     return isDirectory ? this.#directoryStatus(nameOf(key)) : null;
   }
@@ -237,7 +238,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const mayBeDirectory = object === null || object.lengthBytes === 0;
     if (mayBeDirectory && (isRoot || (await (listed ?? this.#isDirectory(key)))))
       return this.#directoryStatus(nameOf(key));
-    return object && this.#fileStatus(nameOf(key), object);
+    return object && this.#statusOfObject(key, object);
+  }
+
+  async #statusOfObject(key: string, object: S3Object): Promise<UfsStatus> {
+    const status = this.#fileStatus(nameOf(key), object);
+    if (object.isLink !== true) return status;
+    const range = { first: 0, last: object.lengthBytes - 1 };
+    return { ...status, linkTarget: await readRange(this.#bucket, key, range, object.etag) };
   }
 
   /** Some tools leave an empty object `d` for the directory `d/`. */
@@ -577,6 +585,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "It may have been removed there",
       );
     }
+    if (object.isLink === true) throw isNoFile(`${this.#bucket.uri}/${key}`);
     if (object.isRecoded === true)
       throw new RockpoolError(
         "FAILED_PRECONDITION",
@@ -599,7 +608,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
     { onThrottled, onCrcs }: ReadListener,
   ): Promise<UfsReader> {
     const key = this.#check(path);
-    const onHeaders = (answer: RawHeaders) => this.#headers?.note(path, fingerprint, answer);
+    const onHeaders = (answer: RawHeaders) => {
+      const all = new Map(answer);
+      if (isLinkOfS3fs((name) => all.get(META + name), lengthBytes))
+        throw isNoFile(`${this.#bucket.uri}/${key}`);
+      this.#headers?.note(path, fingerprint, all);
+    };
     const open = async (first: number, end: number, signal?: AbortSignal) => {
       try {
         const pin = { lengthBytes, signal, onRetried: onThrottled, onHeaders };

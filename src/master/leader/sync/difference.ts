@@ -8,6 +8,7 @@ import type { UfsFact } from "../../model/command.ts";
 import { isRestoredAhead } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
+import { isRegularFile } from "../../model/posix/attributes.ts";
 
 /** The answer of a store for one name. */
 export type Finding = {
@@ -47,7 +48,9 @@ export function differenceOf(
   if (fact === null) return { remove: inode };
   if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
   const known = inode.isInUfs ? [inode] : inode.replaces;
-  if (inode.id !== replacedId && permits(known, { formerFingerprints, ...fact })) return NONE;
+  // A listing shows a link of s3fs as a file.
+  const isOther = inode.id === replacedId || (Boolean(fact.linkTarget) && isRegularFile(inode));
+  if (!isOther && permits(known, { formerFingerprints, ...fact })) return NONE;
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
 }
