@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createConfiguration } from "../../base/conf/configuration.ts";
 import { INITIALIZE, Replica } from "../../master/commands/state_fixture.ts";
 import { newFolder } from "../../master/leader/ufs_fixture.ts";
-import { FakeWorld, until } from "../../master/namespace/master_fixture.ts";
+import { FakeWorld } from "../../master/namespace/master_fixture.ts";
 import { FakeS3 } from "../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
 import { isSameStore, RootStore } from "./root_store.ts";
@@ -28,28 +28,27 @@ test("a master ends for another root store, and for a directory bucket that it w
   s3.gate = () => ({ status: 400, code: "InvalidRequest" });
   const replica = new Replica();
   replica.run({ ...INITIALIZE, rootUfsUri: "s3://bucket/data" });
-  const check = (settings: Readonly<Record<string, string>>) => {
-    const seen = { ends: [] as string[], openCount: 0 };
+  /** @returns why a master with these settings ends, once the store has answered */
+  const endsOf = async (settings: Readonly<Record<string, string>>) => {
+    const ends = new Set<string>();
     const assignments = Object.entries(settings).map(([name, value]) => ({
       ...{ name: `alluxio.master.mount.table.root.${name}`, value, origin: "site:1" },
     }));
     const context = {
       configuration: createConfiguration([{ source: "SITE_PROPERTY", assignments }]),
-      fatal: (_: number, message: string) => void seen.ends.push(message),
+      fatal: (_: number, message: string) => void ends.add(message),
       world: new FakeWorld(),
     };
-    new RootStore(context, () => {
-      seen.openCount += 1;
-      return new S3UnderFileSystem("/data", s3.options);
-    }).check(replica.state.view);
-    return seen;
+    const store = new S3UnderFileSystem("/data", s3.options);
+    const asked = t.mock.method(store, "requireSafeChanges");
+    const root = new RootStore(context, () => store);
+    root.check(replica.state.view);
+    await assert.rejects(asked.mock.calls[0]?.result ?? assert.fail("it is asked at once"));
+    root.check(replica.state.view);
+    return [...ends].join();
   };
-  assert.deepEqual(check({ ufs: "s3a://bucket/data", readonly: "true" }), {
-    ends: [],
-    openCount: 0,
-  });
-  const other = check({ ufs: "s3://bucket/scratch", readonly: "true" });
-  assert.match(other.ends.join(), /is s3:\/\/bucket\/data, but \S+ is s3:\/\/bucket\/scratch/);
-  const written = check({ ufs: "s3://bucket/data" });
-  await until(() => /directory bucket/.test(written.ends.join()));
+  assert.equal(await endsOf({ ufs: "s3a://bucket/data", readonly: "true" }), "");
+  const other = await endsOf({ ufs: "s3://bucket/scratch", readonly: "true" });
+  assert.match(other, /is s3:\/\/bucket\/data, but \S+ is s3:\/\/bucket\/scratch/);
+  assert.match(await endsOf({ ufs: "s3://bucket/data" }), /directory bucket/);
 });

@@ -42,6 +42,8 @@ export class RootStore {
   readonly #context: Context;
   readonly #open: MountedUfs;
   #sameUri: string | null = null;
+  /** Why the store cannot be changed safely; null while no reason is known. */
+  #flaw: string | null = null;
   #askAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Context, open: MountedUfs) {
@@ -51,11 +53,14 @@ export class RootStore {
 
   /** Called again and again, and before this master works as the leader. */
   check(view: NamespaceView): void {
+    if (this.#context.world.clock.monotonicMs() >= this.#askAtMs) void this.#askStore();
     if (view.restoring() !== null || !view.isInitialized()) return;
     const root = view.mounts().resolve(ROOT_PATH).mount;
     if (root.ufsUri !== this.#sameUri) this.#compare(root.ufsUri);
-    if (this.#isWritten(root) && this.#context.world.clock.monotonicMs() >= this.#askAtMs)
-      void this.#askStore(root.ufsUri); // it handles the store's errors
+    if (this.#flaw !== null && this.#isWritten(root))
+      this.#context.fatal(EXIT.usage, `The root store is unsuitable: ${this.#flaw}`, {
+        remedy: `Set ${MasterKeys.rootReadonly.key}=true, or format the masters for another store`,
+      });
   }
 
   #compare(journaledUri: string): void {
@@ -79,19 +84,17 @@ export class RootStore {
     return !(configuration.isSet(rootReadonly) ? configuration.get(rootReadonly) : root.isReadOnly);
   }
 
-  /** The check that `fs mount` makes of other stores. */
-  async #askStore(uri: string): Promise<void> {
-    const { fatal, world } = this.#context;
+  /** The check that `fs mount` makes of other stores. It handles their errors. */
+  async #askStore(): Promise<void> {
+    const { configuration, world } = this.#context;
     this.#askAtMs = Number.POSITIVE_INFINITY;
     try {
-      await this.#open(uri, null).capabilities.objects?.requireSafeChanges();
+      const store = this.#open(rootUnderStore(configuration), null);
+      await store.capabilities.objects?.requireSafeChanges();
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
-      this.#askAtMs = world.clock.monotonicMs() + ASK_AGAIN_MS;
-      if (error.reason !== "UNSUITABLE_STORE") return;
-      fatal(EXIT.usage, `The root store is unsuitable: ${error.message}`, {
-        remedy: `Set ${MasterKeys.rootReadonly.key}=true, or format the masters for another store`,
-      });
+      if (error.reason === "UNSUITABLE_STORE") this.#flaw = error.message;
+      else this.#askAtMs = world.clock.monotonicMs() + ASK_AGAIN_MS;
     }
   }
 }
