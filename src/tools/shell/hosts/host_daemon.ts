@@ -215,8 +215,14 @@ export class HostDaemon {
           await say(this.#console, `Warning: ${line}`);
         return say(this.#console, done);
       }
-      const why = /backup is not restored: .*/.exec(text)?.[0] ?? (ended() && `master ${ended()}`);
-      if (why !== null) throw new RockpoolError("FAILED_PRECONDITION", `The ${why}`);
+      const why = /backup is not restored: .*/.exec(text)?.[0];
+      if (why !== undefined) throw new RockpoolError("FAILED_PRECONDITION", `The ${why}`);
+      if (ended() !== null)
+        throw new RockpoolError(
+          "FAILED_PRECONDITION",
+          `The master ${ended()}\n${lastLines(logFile, logFromByte, 1)}`,
+          `See ${logFile}`,
+        );
       await this.#tellProgress(text);
       if (performance.now() < standbyMs) continue;
       const health = await this.health();
