@@ -244,7 +244,7 @@ describe("election on one ZooKeeper server", { skip }, () => {
     const c = await add("c:1");
     await a.election.announce();
     const resigned = a.election.resign();
-    assert.ok(!a.leads, "at once");
+    assert.equal(await a.election.confirm(), false, "at once");
     await resigned;
     await until("the next one is chosen", () => b.leads);
     assert.deepEqual(a.told, ["chosen", "deposed: it resigned", "chosen", "deposed: it resigned"]);
