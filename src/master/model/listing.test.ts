@@ -5,6 +5,7 @@ import type { Path } from "../../base/common/path.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { CREATE_FILE } from "../namespace/master_fixture.ts";
 import { walkTree } from "./listing.ts";
+import { dentryKey } from "./row_keys.ts";
 
 const BATCH = 3;
 
@@ -95,4 +96,20 @@ test("walkTree() rejects with the error that its pause throws", async () => {
     throw new RangeError("no leader");
   });
   await assert.rejects(failed, RangeError);
+});
+
+test("walkTree() fails when the metastore hides an entry, but not for one that was renamed", async () => {
+  const damaged = replicaOf(NAMES);
+  damaged.store.transact((rows) => rows.remove(dentryKey(ROOT_INODE_ID, "k")));
+  await assert.rejects(
+    listRoot(damaged, () => {}),
+    { status: "DATA_LOSS", message: /19 of the 20/ },
+  );
+  const names = Array.from({ length: 300 }, (_, at) => `f${1000 + at}`);
+  const sound = replicaOf(names);
+  const [path, dstPath] = ["/f1299" as Path, "/a" as Path];
+  const found = await listRoot(sound, (count) => {
+    if (count === 1) sound.run({ kind: "rename", path, dstPath, isOverwrite: false });
+  });
+  assert.equal(found.length, 299);
 });

@@ -5,6 +5,7 @@
  * listing sees some of the concurrent changes and not others, as in any file system.
  * @module
  */
+import { RockpoolError } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { LIST_BATCH } from "../../base/common/limits.ts";
 import { childOf, type Path } from "../../base/common/path.ts";
@@ -45,10 +46,32 @@ type OpenFrame = Frame & {
   page: ChildEntry[];
   isPrepared: boolean;
   loading: Loading | null;
+  /** The directory's count of entries when the first was read; 0 for a walk from a later one. */
+  expectedCount: number;
+  readCount: number;
 };
 
 function opened(frame: Frame): OpenFrame {
-  return { ...frame, page: [], isPrepared: false, loading: null };
+  return { ...frame, page: [], isPrepared: false, loading: null, expectedCount: 0, readCount: 0 };
+}
+
+function childCountOf(view: NamespaceView, directoryId: InodeId): number {
+  const directory = view.inodeInPassing(directoryId);
+  return directory?.kind === "directory" ? directory.childCount : 0;
+}
+
+/** @throws RockpoolError DATA_LOSS when a damaged page of the metastore has hidden entries */
+function requireWhole(view: NamespaceView, frame: OpenFrame): void {
+  const { directoryId, path, expectedCount, readCount } = frame;
+  if (readCount >= expectedCount || childCountOf(view, directoryId) !== expectedCount) return;
+  // Renames may have moved entries behind the walk, so they are counted again, in one turn.
+  const foundCount = view.children(directoryId, null, expectedCount).length;
+  if (foundCount === expectedCount) return;
+  throw new RockpoolError(
+    "DATA_LOSS",
+    `The metadata of the leading master is damaged: it shows ${foundCount} of the ${expectedCount} entries of ${path}`,
+    "Restart that master, which then rebuilds its metadata, and check its disk",
+  );
 }
 
 export type ListingParts = {
@@ -108,6 +131,7 @@ export async function* walkTree(
     if (!frame.isPrepared) {
       frame.isPrepared = true;
       frame.loading = (await prepare(frame.directoryId)) ?? null;
+      if (frame.afterName === null) frame.expectedCount = childCountOf(view, frame.directoryId);
     }
     if (seenCount === options.batchSize) {
       seenCount = 0;
@@ -139,6 +163,7 @@ export async function* walkTree(
         continue;
       }
       if (frame.page.length === 0) {
+        requireWhole(view, frame);
         stack.pop();
         onLeft?.(frame.directoryId);
         continue;
@@ -146,6 +171,7 @@ export async function* walkTree(
     }
     const entry = frame.page.pop() as ChildEntry; // it is not empty
     frame.afterName = entry.name;
+    frame.readCount += 1;
     seenCount += 1;
     const inode = childNow(view, frame.directoryId, entry);
     // Moved or removed since the entry was read.
