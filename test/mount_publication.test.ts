@@ -1,5 +1,6 @@
 /**
- * The table in docs/semantics.md is the function that decides what others get of an open file.
+ * The table in docs/semantics.md names all triggers of the function that decides what others get of
+ * an open file. test/process/mount_triggers.test.ts tests the system calls behind them.
  * @module
  */
 import assert from "node:assert/strict";
@@ -7,27 +8,14 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   type DraftFacts,
-  type LostFacts,
   type Order,
-  type Publication,
   publicationOf,
   type Trigger,
 } from "../src/front_ends/fuse/files/publication.ts";
 
-type Facts = DraftFacts | LostFacts;
-
-const COLUMNS: Record<string, Trigger> = {
-  ...{ close: "close", timer: "timer", "full spool": "fullSpool", read: "read" },
-  ...{ "mixed write": "mixedWrite", unlink: "unlink", stop: "stop" },
-};
-
-const CELLS: Record<string, (file: Partial<DraftFacts>) => Publication> = {
-  all: () => "all",
-  aside: () => "aside",
-  "–": () => "nothing",
-  "if slow": ({ isSlow }) => (isSlow ? "all" : "nothing"),
-  "empty, if slow": ({ isSlow }) => (isSlow ? "empty" : "nothing"),
-  "if streamed": ({ isStreamed }) => (isStreamed ? "all" : "nothing"),
+const EARLY: Record<string, Trigger> = {
+  ...{ timer: "timer", "full spool": "fullSpool", read: "read" },
+  ...{ "mixed write": "mixedWrite", unlink: "unlink" },
 };
 
 const PLACED: readonly Order[] = ["sequential", "random", "overwriting"];
@@ -38,8 +26,7 @@ const ORDERS = {
   patch: PLACED,
 } as const;
 
-function* allFacts(): Generator<Facts> {
-  for (const keepsName of [false, true]) yield { kind: "lost", keepsName };
+function* allFacts(): Generator<DraftFacts> {
   for (const kind of ["new", "rewrite", "append", "patch"] as const)
     for (const order of ORDERS[kind])
       for (let bits = 0; bits < 16; bits++) {
@@ -49,32 +36,49 @@ function* allFacts(): Generator<Facts> {
       }
 }
 
-function rowOf(file: Facts): string {
-  if (file.kind === "lost")
-    return file.keepsName
-      ? "the same, empty or made with `O_EXCL`"
-      : "first content, partly lost in a crash";
-  const { kind, order } = file;
-  if (kind === "append") return "appends by `O_APPEND`";
+function rowOf({ kind, order, hidesOldBytes }: DraftFacts): string {
+  if (order === "appended") return "log, written with `O_APPEND`";
   if (kind === "patch") return order === "sequential" ? "other writes at the end" : "patch";
-  if (kind === "rewrite" && (order !== "sequential" || file.hidesOldBytes)) return "rewrite";
-  if (order === "appended") return "new file, by `O_APPEND`";
-  if (order === "sequential") return "new file, in order";
-  if (file.hasHoles) return "new file, with holes";
-  return order === "random" ? "new file, in another order" : "new file, being overwritten";
+  return kind === "rewrite" && (order !== "sequential" || hidesOldBytes) ? "rewrite" : "new file";
 }
 
-test("each state and trigger of an open file has the outcome that the manual states", () => {
+const ROWS = Map.groupBy(allFacts(), rowOf);
+
+test("the manual names exactly the triggers that publish each kind of open file", () => {
   const text = readFileSync("docs/semantics.md", "utf8");
   const table = /^\| changes since the last commit .*?\n\n/ms.exec(text)?.[0] ?? assert.fail();
-  const cellsOf = (line: string) => line.slice(2, -2).split(" | ");
-  const [[, ...columns] = [], , ...lines] = table.trim().split("\n").map(cellsOf);
-  const rows = new Map(lines.map(([name, ...cells]) => [name, cells]));
-  assert.deepEqual(columns, Object.keys(COLUMNS));
-  assert.deepEqual(new Set(rows.keys()), new Set([...allFacts()].map(rowOf)));
-  for (const file of allFacts())
-    for (const [at, trigger] of Object.values(COLUMNS).entries()) {
-      const stated = CELLS[rows.get(rowOf(file))?.[at] ?? ""]?.(file.kind === "lost" ? {} : file);
-      assert.equal(publicationOf(file, trigger), stated, `${trigger} of ${JSON.stringify(file)}`);
+  const lines = table.trim().split("\n").slice(2);
+  const stated = lines.map((line) => line.slice(2, -2).split(" | "));
+  const actual = [...ROWS].map(([row, files]) => {
+    const publishes = (by: Trigger) => files.some((file) => publicationOf(file, by) !== "nothing");
+    const early = Object.entries(EARLY).flatMap(([name, by]) => (publishes(by) ? name : []));
+    const atStop = new Set(files.map((file) => publicationOf(file, "stop")));
+    return [row, early.join(", "), [...atStop].join().replace("all", "published")];
+  });
+  assert.deepEqual(stated.toSorted(), actual.toSorted());
+});
+
+test("a close publishes every file, and an unlink only a streamed one", () => {
+  for (const file of allFacts()) {
+    assert.equal(publicationOf(file, "close"), "all");
+    assert.equal(publicationOf(file, "unlink"), file.isStreamed ? "all" : "nothing");
+  }
+});
+
+test("a new file is published early only if it is slow, or is read while it is streamed", () => {
+  for (const file of ROWS.get("new file") ?? assert.fail()) {
+    const { order, isSlow, isStreamed, hasHoles } = file;
+    const isInOrder = order === "sequential";
+    const part = hasHoles && !isInOrder ? "empty" : order === "overwriting" ? "nothing" : "all";
+    assert.equal(publicationOf(file, "timer"), isSlow ? part : "nothing");
+    assert.equal(publicationOf(file, "read"), isInOrder && isStreamed ? "all" : "nothing");
+  }
+});
+
+test("a partly lost file is set aside at its close, unless it keeps its name", () => {
+  for (const trigger of ["close", "stop", ...Object.values(EARLY)] as const)
+    for (const keepsName of [false, true]) {
+      const expected = trigger === "close" && !keepsName ? "aside" : "nothing";
+      assert.equal(publicationOf({ kind: "lost", keepsName }, trigger), expected);
     }
 });

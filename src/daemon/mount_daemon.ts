@@ -247,6 +247,7 @@ class MountDaemon implements Daemon {
         isAwaited: (unique) => this.#mounted?.device.isAwaited(unique) === true,
         dropAttributes: (node) => this.#mounted?.device.dropAttributes(node),
         dropPages: async (node) => this.#mounted?.device.dropPages(node),
+        extend: async (...stored) => this.#mounted?.device.extend(...stored),
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       streams: configuration.get(MountKeys.streams),

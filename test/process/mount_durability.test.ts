@@ -31,6 +31,17 @@ describe("write-back on a mount", { skip: reasonNotToMount() }, () => {
     assert.equal(await stored("/closed"), "bytes");
   });
 
+  test("fsync of a directory stores the closed files below it, and no others", async () => {
+    const delayed = { writeType: "ASYNC_THROUGH", persistWaitMs: 3_600_000 } as const;
+    for (const path of ["/run/a", "/run/part/b", "/runs/c"])
+      await mounted.files.writeFile(path, path, delayed);
+    await writeFile(at("/run/d"), "/run/d");
+    await (await open(at("/run/open"), "w")).write("not closed");
+    await (await open(at("/run"), "r")).sync();
+    for (const path of ["/run/a", "/run/part/b", "/run/d"]) assert.equal(await stored(path), path);
+    await assert.rejects(stored("/runs/c"), { code: "ENOENT" });
+  });
+
   test("fsync fails as long as the file is in a name conflict", async () => {
     const file = await open(at("/taken"), "w");
     await file.write("ours");

@@ -149,8 +149,9 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     const path = at("lost", 1);
     await writeFile(path, "old");
     const file = await open(path, "r+");
-    // The close of an inherited descriptor does not wait while its opener has the file open.
-    const other = await open(path, "r+");
+    // The close of an inherited descriptor does not wait while its opener has that inode open.
+    if (mountAt(dirname(at("lost", 0))) === null) await mounted.mount(0);
+    const other = await open(at("lost", 0), "r+");
     const cat = spawn("cat", { stdio: ["pipe", file.fd, "inherit"] });
     await file.close();
     cat.stdin?.write("n");

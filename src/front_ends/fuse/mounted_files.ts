@@ -288,7 +288,6 @@ export class MountedFiles {
       case "unknown":
         return "ENOSYS"; // Python sends an ioctl with each open
       case "destroy":
-      case "syncDirectory":
         return undefined;
       default:
         return this.#answerAsCaller(request);
@@ -384,6 +383,8 @@ export class MountedFiles {
         return this.#openDirectory(actor, node);
       case "readDirectory":
         return this.#directories.read(actor, unique, operation);
+      case "syncDirectory":
+        return this.#files.fsyncDirectory(actor, node);
       case "statistics":
         return this.#space.statistics(actor.identity).then((all) => statisticsAnswer(unique, all));
       case "listXattr":

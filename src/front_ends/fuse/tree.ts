@@ -4,7 +4,7 @@
  */
 
 import { hasReason } from "../../base/common/errors.ts";
-import type { FileType } from "../../base/common/posix.ts";
+import type { FileType, PosixAttributes } from "../../base/common/posix.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { Deferrals } from "./files/deferred_attributes.ts";
@@ -217,17 +217,40 @@ export class Tree {
     if (mayDefer && (await this.#files.defer(actor, node, attributes)))
       return view.recent(actor, node);
     await this.#files.sendDeferred(node);
-    // A later commit would overwrite the time, and clear setuid and setgid.
-    if (attributes.mtime !== undefined || ((mode ?? 0) & 0o6000) !== 0)
+    // A later commit would clear setuid and setgid.
+    if (((mode ?? 0) & 0o6000) !== 0 && !this.#files.isWrittenByOthers(actor, node))
       await this.#files.commit(node);
+    const known =
+      attributes.mtime !== undefined && node.open?.modified
+        ? await this.#setOnDraft(actor, node, attributes)
+        : await this.#set(actor, node, attributes);
+    if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
+    return known;
+  }
+
+  async #set(actor: Actor, node: Node, attributes: PosixAttributes): Promise<Known> {
+    const view = this.#view;
     const asked = view.asking(actor.identity);
     const status = await view.address.byEither(actor, node, (files, path) =>
       files.posix.setAttributes(path, attributes),
     );
-    if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
     node.open?.observe(status, asked.askedAt);
     view.changed(node);
     return view.learn(node, { status, isOfChange: true, ...view.asking(actor.identity) });
+  }
+
+  /**
+   * The time of uncommitted bytes must not reach the old ones. The masters check the right to set
+   * it by the atime, to which the same rule applies. A touch takes only the right to write.
+   */
+  async #setOnDraft(actor: Actor, node: Node, attributes: PosixAttributes): Promise<Known> {
+    const { status } = await this.#view.recent(actor, node);
+    const { mtime, atime = status.atime, ...rights } = attributes;
+    if (atime === "now" && mtime === "now" && actor.identity.user !== status.owner)
+      await this.access(actor, node, WRITE);
+    else await this.#set(actor, node, { atime, ...rights });
+    const isKept = await this.#files.setTimes(node, { atime, mtime });
+    return isKept ? this.#view.recent(actor, node) : this.#set(actor, node, attributes);
   }
 
   /** @throws FuseError EACCES */

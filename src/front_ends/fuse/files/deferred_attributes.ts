@@ -60,7 +60,7 @@ export function changedMsOf({ ctime }: FileStatus): number {
   return ctime.seconds * 1000 + Math.round(ctime.nanoseconds / 1e6);
 }
 
-function merged(change: PosixAttributes, earlier: NewAttributes = {}): NewAttributes {
+export function merged(change: PosixAttributes, earlier: NewAttributes = {}): NewAttributes {
   const fixed = (time: PosixAttributes["mtime"]) => (time === "now" ? instantOf(Date.now()) : time);
   return {
     mode: change.mode ?? earlier.mode,

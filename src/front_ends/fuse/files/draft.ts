@@ -25,7 +25,7 @@ import { isSameVersion, type Node } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { SavedDraft, SavedLease } from "../recovery/rows.ts";
 import { readDraft, writeDraft } from "../recovery/saved_draft.ts";
-import { changedMsOf, withDeferred } from "./deferred_attributes.ts";
+import { changedMsOf, merged, withDeferred } from "./deferred_attributes.ts";
 import { type Bytes, Extents, NO_BYTES } from "./extents.ts";
 import { LeasedBytes } from "./leased_bytes.ts";
 import type { Order } from "./publication.ts";
@@ -64,8 +64,10 @@ function isOvertaken(error: unknown): boolean {
 
 export class Draft {
   modified = instantOf(Date.now());
+  /** The time of the last write, or change of `attributes`. */
+  changed = this.modified;
   overwriteCount = 0;
-  /** Deferred for a new file. After a restart, that can go on as another kind of draft. */
+  /** What the commit sets: times, and for a new file also mode and owner. */
   attributes: NewAttributes | undefined;
   #state: DraftState;
   readonly author: Identity;
@@ -132,6 +134,7 @@ export class Draft {
 
   touch(writer: Identity): void {
     this.modified = instantOf(Date.now());
+    this.changed = this.modified;
     if (this.attributes?.mtime) this.attributes = { ...this.attributes, mtime: undefined };
     this.#versions.fence ??= this.#parts.view.cluster.fenceOf(writer);
   }
@@ -286,13 +289,28 @@ export class Draft {
     if (state.kind !== "new" || state.creation !== null) return false;
     const leaderMs = Math.max(state.upload.leaderMs, changedMsOf(known));
     this.attributes = withDeferred(this.attributes, change, leaderMs);
+    this.changed = instantOf(Date.now());
     return true;
   }
 
-  /** Sets the deferred attributes now. @returns the file's status then */
-  async sendAttributes(status: FileStatus): Promise<FileStatus> {
-    const now = await this.#versions.setAttributes(status, this.attributes);
-    this.attributes = undefined;
+  setTimes(times: PosixAttributes, known: FileStatus): void {
+    if (!this.defer(times, known)) this.attributes = merged(times, this.attributes);
+    this.changed = instantOf(Date.now());
+  }
+
+  get defersRights(): boolean {
+    const { mode, owner, group } = this.attributes ?? {};
+    return (mode ?? owner ?? group) !== undefined;
+  }
+
+  /**
+   * Sets the deferred mode and owner now. A time would outlast later writes.
+   * @returns the file's status then
+   */
+  async sendRights(status: FileStatus): Promise<FileStatus> {
+    const { atime, mtime, madeMs, ...rights } = this.attributes ?? {};
+    const now = await this.#versions.setAttributes(status, { madeMs, ...rights });
+    this.attributes = (atime ?? mtime) && { atime, mtime, madeMs };
     return now;
   }
 
@@ -324,8 +342,9 @@ export class Draft {
   async #commitContent(base: FileStatus, options: EditOptions): Promise<Committed> {
     const isUnchanged =
       base.lengthBytes === 0 && this.lengthOver(base) === 0 && !isMarkedUnfinished(base);
-    if (this.#state.kind !== "new" && (isUnchanged || this.extents.changesNothing))
+    if (this.#state.kind !== "new" && this.extents.changesNothing && !this.isWhole)
       return { status: base, isMerged: false };
+    if (this.#state.kind !== "new" && isUnchanged) return this.#versions.touch(base);
     // Neither may replace a version that others have written meanwhile.
     const replaced = isUnchanged || this.#state.order === "appended" ? base : undefined;
     const isRepeatable = !this.#isBound;
@@ -414,6 +433,7 @@ export class Draft {
     else if (order === "appended") this.#state = APPEND;
     else this.#state = kind === "rewrite" ? { kind, order, upload: null } : { kind, order };
     this.modified = saved.modified;
+    this.changed = saved.modified;
     this.attributes = saved.attributes;
     this.#versions.fence = saved.fence;
   }

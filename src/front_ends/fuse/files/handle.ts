@@ -12,7 +12,7 @@ export type Handle = Opener & {
   /** The thread that has opened it. */
   readonly pid: number;
   readonly writes: boolean;
-  /** It appends past the page cache, which would split a write(2) between two commits. */
+  /** It bypasses the page cache, which would split an append between two commits. */
   readonly isDirect: boolean;
   /** It was opened with O_EXCL, so the file's name may be a lock. */
   readonly isExclusive: boolean;

@@ -91,6 +91,7 @@ export class Locks {
     }
     if (lock.type === "unlock") return;
     await file.catchUp(identity);
+    if (handle.reads) await file.showGrowth(identity);
     if (file.node.nodeId === nodeId) return;
     // The file was evicted and reloaded, and others lock it under its new identity.
     await change(unlockAll(lock));

@@ -16,7 +16,7 @@ import { Semaphore } from "../../../base/world/concurrency.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import { type FileStatus, storesInUfs } from "../../../client/file_status.ts";
 import type { HeldClient } from "../../../client/user_clients.ts";
-import { Payload } from "../../../data_plane/payload.ts";
+import { copyAndRelease, Payload } from "../../../data_plane/payload.ts";
 import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
 import { answering, FuseError, fuseErrorOf } from "../kernel/errno.ts";
@@ -82,6 +82,8 @@ export class OpenFile implements OpenVersion {
   #timer: NodeJS.Timeout | undefined;
   readonly #firstContent: FirstContent<OpenFile>;
   #lastWrite = 0;
+  /** The last version to which a read had to move on. */
+  #overtaking = "";
   #activity: "idle" | "writing" | "suspended" = "idle";
   /** The row in the log, if that says that changes would end with this process. */
   #isSavedVolatile = false;
@@ -101,6 +103,10 @@ export class OpenFile implements OpenVersion {
 
   get modified(): Instant | null {
     return this.#draft?.modified ?? null;
+  }
+
+  get changed(): Instant | null {
+    return this.#draft?.changed ?? null;
   }
 
   get deferred(): NewAttributes | undefined {
@@ -281,8 +287,10 @@ export class OpenFile implements OpenVersion {
     opener: Opener,
     offsetBytes: number,
     lengthBytes: number,
+    isPaged = false,
   ): Promise<readonly Payload[]> {
     const before = this.status;
+    if (isPaged && this.#isMisread(offsetBytes + lengthBytes)) throw new FuseError("ESTALE");
     try {
       return await this.#read(opener, offsetBytes, lengthBytes);
     } catch (error) {
@@ -292,11 +300,39 @@ export class OpenFile implements OpenVersion {
       const now = await this.#parts.view.refresh(opener.identity, this.node);
       if (now !== null) this.observe(now.status, now.askedAt);
       if (isSameVersion(this.status, before)) throw new FuseError("ESTALE", error);
-      return this.read(opener, offsetBytes, lengthBytes);
+      this.#overtaking = versionOf(this.status);
+      this.#parts.kernel.dropAttributes(this.node.id);
+      return this.read(opener, offsetBytes, lengthBytes, isPaged);
     }
   }
 
-  #read({ client, writes }: Opener, offsetBytes: number, lengthBytes: number) {
+  /** A read has moved on to a version that the kernel would cut, or fill up, to its old length. */
+  #isMisread(endBytes: number): boolean {
+    const [ownBytes, { kernelBytes }] = [this.lengthBytes, this.node];
+    if (ownBytes === kernelBytes || endBytes < Math.min(ownBytes, kernelBytes)) return false;
+    return this.#overtaking !== "" && this.#overtaking === versionOf(this.status);
+  }
+
+  /** Raises the kernel's length, which takes the last byte. */
+  async showGrowth(identity: Identity): Promise<void> {
+    const { node, lengthBytes } = this;
+    if (lengthBytes === 0 || lengthBytes <= node.kernelBytes) return;
+    const { kernel } = this.#parts;
+    // The last page has zeros behind the old end.
+    node.pagesVersion = "";
+    await kernel.dropPages(node.id);
+    const reader = { client: await this.clientOf(identity), writes: true };
+    const last = copyAndRelease(await this.#read(reader, lengthBytes - 1, 1));
+    if (last.length === 0) return;
+    await kernel.extend(node.id, lengthBytes - 1, last);
+    node.kernelBytes = lengthBytes;
+  }
+
+  #read(
+    { client, writes }: Pick<Opener, "client" | "writes">,
+    offsetBytes: number,
+    lengthBytes: number,
+  ) {
     if (this.#draft === null) return this.readerOf(client).readPayloads(offsetBytes, lengthBytes);
     return this.inTurn(async () => {
       // A program that reads its own bytes back does not follow the file.
@@ -329,15 +365,25 @@ export class OpenFile implements OpenVersion {
     );
   }
 
-  /** Precedes a call whose answer depends on the deferred attributes, or that changes them. */
+  /**
+   * Leaves times to the commit, which would overwrite them. The caller has the right to set them.
+   * @returns false if nothing is uncommitted
+   */
+  setTimes(times: PosixAttributes): Promise<boolean> {
+    return this.inTurn(async () => {
+      this.#draft?.setTimes(times, this.status);
+      return this.#draft !== null;
+    });
+  }
+
+  /** Precedes a call that depends on the deferred mode and owner, or that changes them. */
   sendDeferred(): Promise<void> {
     return this.inTurn(async () => {
       const draft = this.#draft;
-      if (draft?.attributes === undefined || this.isRemoved) return;
-      if (draft.attributes.mtime !== undefined) return this.#publish("close"); // or it outlasts later writes
+      if (draft?.defersRights !== true || this.isRemoved) return;
       const { view } = this.#parts;
       const askedAt = view.nodes.tick();
-      this.observe(await draft.sendAttributes(this.status), askedAt);
+      this.observe(await draft.sendRights(this.status), askedAt);
       view.changed(this.node);
     });
   }

@@ -33,6 +33,8 @@ import { Upload } from "./upload.ts";
 /** Shorter files are worth their place in the page cache. */
 const STREAMED_BYTES_MIN = 64 * 1024 * 1024;
 
+const GROUP_EXECUTE = 0o010;
+
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
 
 export type Opened = { readonly handle: number; readonly flags: number };
@@ -58,6 +60,8 @@ export class OpenFiles {
   readonly #footers = new Footers();
   readonly #byNode = new TransientMap<number, Shared>();
   readonly #handles = new TransientMap<number, Handle>();
+  /** The last commit that a release has begun, while it runs. No program waits for a release. */
+  readonly #releaseCommits = new TransientMap<OpenFile, Promise<void>>();
   /** Truncations that the previous process may have made, by their requests. */
   readonly #interrupted = new Set<number>();
   #lastHandle = 0;
@@ -165,6 +169,7 @@ export class OpenFiles {
     try {
       const file = await this.#currentFile(actor, node, mode);
       if (!mode.writes && file.lengthBytes === 0) requireFinished(file.status);
+      if (mode.reads && !mode.truncates) await this.#showLength(actor, file);
       // Nobody waits for this open, and its truncation would hit what has been written since.
       if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
       return await this.#addHandle(actor, file, mode, null);
@@ -174,12 +179,22 @@ export class OpenFiles {
     }
   }
 
+  /**
+   * sendfile(2), splice(2) and copy_file_range(2) go by the kernel's length without asking. No
+   * notification lowers it, but the lookup of a repeated open does.
+   */
+  async #showLength({ identity, mayBeRetry }: Actor, file: OpenFile): Promise<void> {
+    const mayBeShorter = !(file.lengthBytes >= file.node.kernelBytes);
+    if (mayBeShorter && !mayBeRetry) throw new FuseError("ESTALE");
+    await file.showGrowth(identity);
+  }
+
   /** The file with all that any host has committed so far. */
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
     const open = this.#byNode.get(node.id)?.file;
     if (open?.hasOnlyAppends === true && mode.reads)
       await open.publishFor("read").catch(() => undefined);
-    if (open?.deferred !== undefined) await open.sendDeferred();
+    await this.sendDeferred(node);
     let isOvertaken = false;
     const find = async () => {
       const askedAt = this.#view.nodes.tick();
@@ -230,7 +245,7 @@ export class OpenFiles {
         await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
       }
     } catch {
-      const now = await this.#view.refresh(identity, node);
+      const now = await this.#view.refresh(identity, node, { accessBits: READ });
       // A version that was written after a rename has never had the name that is being opened.
       if (now === null || (now.status.path !== status.path && !isRetry))
         throw new FuseError("ESTALE");
@@ -257,6 +272,9 @@ export class OpenFiles {
     const { node } = file;
     const { reads, truncates } = mode;
     const writes = mode.writes || created !== null;
+    if (truncates) node.kernelBytes = 0;
+    // It has shrunk again, or was opened without a name. Pages would be filled up with zeros.
+    const isShorter = reads && created === null && file.lengthBytes < node.kernelBytes;
     const change = truncates || created !== null ? "opened" : "none";
     const client = await file.clientOf(identity);
     const handle: Handle = {
@@ -269,7 +287,7 @@ export class OpenFiles {
       writes,
       change,
       failure: null,
-      isDirect: mode.appends && !reads,
+      isDirect: (mode.appends && !reads) || isShorter,
       isExclusive: mode.isExclusive,
       isReleased: false,
     };
@@ -346,14 +364,12 @@ export class OpenFiles {
     if (hasLostWrites(handle)) reportFailure(handle);
     file.node.hasPages ||= isPaged === true;
     this.#footers.noteRead(file, file.lengthBytes - offsetBytes);
-    return file.read(handle, offsetBytes, lengthBytes);
+    return file.read(handle, offsetBytes, lengthBytes, isPaged);
   }
 
   /** Copies the data before it returns its promise. */
-  async write(
-    { handle, offsetBytes, data, isAppended, isMapped }: OperationOf<"write">,
-    unique: number,
-  ): Promise<void> {
+  async write(request: OperationOf<"write">, unique: number): Promise<void> {
+    const { handle, offsetBytes, data, isAppended, isMapped } = request;
     const writer = this.get(handle);
     const { file } = writer;
     reportFailure(writer);
@@ -362,19 +378,32 @@ export class OpenFiles {
     else
       for (const one of this.#handlesOf(file.node))
         if (one.reads && one.writes && one.change !== "written") this.#setChange(one, "mapped");
+    file.node.kernelBytes = Math.max(file.node.kernelBytes, offsetBytes + data.length);
     await file
       .write(writer, offsetBytes, data, isAppended && !isMapped, unique)
       .finally(() => reportFailure(writer));
-    if (writer.isDirect) await this.#dropPages(file.node);
-    // The masters clear these bits at the commit.
-    if (
-      (file.status.specialBits & (SETUID | SETGID)) !== 0 &&
-      writer.identity.uid !== 0 &&
-      file.status.isCompleted
-    ) {
-      await this.#commit(writer);
-      this.#parts.kernel.dropAttributes(file.node.id);
-    }
+    await this.#clearPrivileges(writer);
+    if (!writer.isDirect || request.isPaged) return;
+    await this.#dropPages(file.node);
+    // Linux sends no FSYNC after a write that the mount has made direct.
+    if (request.isSynchronous) await this.fsync(handle);
+  }
+
+  /** The masters do that only at the commit. */
+  async #clearPrivileges({ file, identity }: Handle): Promise<void> {
+    const { mode, specialBits, isCompleted } = file.status;
+    const cleared = specialBits & ((mode & GROUP_EXECUTE) === 0 ? SETUID : SETUID | SETGID);
+    if (cleared === 0 || identity.uid === 0 || !isCompleted || file.isRemoved) return;
+    const [view, { node }] = [this.#view, file];
+    const askedAt = view.nodes.tick();
+    const status = await view.cluster.asOpener(identity, (writer) =>
+      view.address.byIdentity(writer, node, (files, path) =>
+        files.posix.setAttributes(path, { mode: mode | (specialBits & ~cleared) }),
+      ),
+    );
+    file.observe(status, askedAt);
+    view.changed(node);
+    this.#parts.kernel.dropAttributes(node.id);
   }
 
   /** Before Linux 6.6, a direct write leaves the cached pages as they were. */
@@ -417,6 +446,7 @@ export class OpenFiles {
       throw new FuseError("EOPNOTSUPP");
     this.#setChange(handle, "written");
     await handle.file.allocate(handle, endBytes).finally(() => reportFailure(handle));
+    handle.file.node.kernelBytes = Math.max(handle.file.node.kernelBytes, endBytes);
   }
 
   /**
@@ -428,14 +458,19 @@ export class OpenFiles {
     const handle = this.get(number);
     const { file, change } = handle;
     await this.locks.flush(handle, lockOwner);
+    // The close of another descriptor may have taken this one for its copy, and left it the commit.
+    const left = change === "none" && handle.writes ? this.#releaseCommits.get(file) : undefined;
+    if (left !== undefined) await left.then(() => this.#awaitEarlyCommits(handle));
     if (change === "none") return reportFailure(handle);
     const isOwn = change !== "opened" && isSameProcess(handle.pid, pid);
     if (!isOwn && !file.isUnfinished && writesFile(handle.pid, file.node.inode)) return;
-    await this.#commit(handle, async () => {
-      if (!file.awaitsStore) return;
-      const isDefault = (await handle.client.files.writeTypeAt(file.status.path)) === "DEFAULT";
-      await this.#persist(handle, isDefault);
-    });
+    await this.#commit(handle, () => this.#awaitEarlyCommits(handle));
+  }
+
+  async #awaitEarlyCommits(handle: Handle): Promise<void> {
+    const { file, client } = handle;
+    if (!file.awaitsStore) return;
+    await this.#persist(handle, (await client.files.writeTypeAt(file.status.path)) === "DEFAULT");
   }
 
   /** @param after until it has ended, a close of a copy of the descriptor commits, too */
@@ -458,6 +493,12 @@ export class OpenFiles {
     // A descriptor that has written nothing syncs the writes of others.
     if (!handle.writes && this.hasLostWrites(handle.file.node)) throw new FuseError("EIO");
     await this.#persist(handle);
+  }
+
+  /** Waits until the store has the closed files below a directory. */
+  async fsyncDirectory({ identity }: Actor, node: Node): Promise<void> {
+    await Promise.allSettled(this.#releaseCommits.values());
+    await answering(this.#view.refresh(identity, node, PERSISTED), { FAILED_PRECONDITION: "EIO" });
   }
 
   /** @param unlessWriteBack leaves the file to the queue in a job's staging directory */
@@ -495,7 +536,7 @@ export class OpenFiles {
     this.#parts.recorder.touch("handles", number);
     this.#byNode.get(file.node.id)?.handles.delete(handle);
     try {
-      const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
+      const commit = handle.change === "none" ? null : this.#commitReleased(file);
       await this.locks.release(handle);
       await commit;
       const hasWriter = () => this.#handlesOf(file.node).some(({ writes }) => writes);
@@ -506,6 +547,15 @@ export class OpenFiles {
       this.#parts.recorder.touch("handles", number);
       await this.#leave(file.node);
     }
+  }
+
+  #commitReleased(file: OpenFile): Promise<void> {
+    const end = () => {
+      if (this.#releaseCommits.get(file) === commit) this.#releaseCommits.delete(file);
+    };
+    const commit = file.commit();
+    this.#releaseCommits.set(file, commit);
+    return commit.then(end, end); // a failure is logged
   }
 
   async #leave(node: Node): Promise<void> {
@@ -537,14 +587,24 @@ export class OpenFiles {
     if (node.open?.deferred !== undefined) await this.#byNode.get(node.id)?.file.sendDeferred();
   }
 
-  /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
-  async beforeRename({ identity, pid }: Actor, node: Node): Promise<void> {
-    const isMidway = this.#handlesOf(node).some(
+  /** See `OpenFile.setTimes`. */
+  async setTimes(node: Node, times: PosixAttributes): Promise<boolean> {
+    return (await this.#byNode.get(node.id)?.file.setTimes(times)) ?? false;
+  }
+
+  /** Whether another process than the caller is in the middle of writing a file. */
+  isWrittenByOthers({ pid }: Actor, node: Node): boolean {
+    return this.#handlesOf(node).some(
       (one) => one.change !== "none" && !isSameProcess(one.pid, pid),
     );
+  }
+
+  /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
+  async beforeRename(actor: Actor, node: Node): Promise<void> {
+    const isMidway = this.isWrittenByOthers(actor, node);
     const file = this.#byNode.get(node.id)?.file;
     if (file && (!isMidway || !file.status.isCompleted || file.isUnfinished)) await file.commit();
-    await this.requireFinished(identity, node);
+    await this.requireFinished(actor.identity, node);
   }
 
   /**

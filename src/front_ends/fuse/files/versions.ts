@@ -13,7 +13,7 @@ import {
 import { mark } from "../../../base/common/marks.ts";
 import { SIGNATURE_BYTES_MAX, xattrOfEncoding } from "../../../base/common/object_headers.ts";
 import { parsePath } from "../../../base/common/path.ts";
-import type { NewAttributes } from "../../../base/common/posix.ts";
+import type { NewAttributes, PosixAttributes } from "../../../base/common/posix.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { CreateFileOptions, EditOptions, FileSystem } from "../../../client/file_system.ts";
@@ -21,7 +21,7 @@ import { writeReplayable } from "../../../client/write/small_files.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
-import type { Node } from "../names/nodes.ts";
+import { isSameVersion, type Node } from "../names/nodes.ts";
 import { SYNCED, type View } from "../names/view.ts";
 import { hasAttributes } from "./deferred_attributes.ts";
 import type { Bytes, Extents } from "./extents.ts";
@@ -191,8 +191,22 @@ export class Versions {
   /** Does nothing if the file has them. @returns its status then */
   async setAttributes(status: FileStatus, wanted?: NewAttributes): Promise<FileStatus> {
     if (wanted === undefined || hasAttributes(status, wanted)) return status;
-    return this.#view.address.byIdentity(this.author, this.#node, (files, path) =>
-      files.posix.setAttributes(path, wanted),
+    return this.#set(wanted);
+  }
+
+  /** Moves the times of an empty file that was truncated. */
+  async touch(base: FileStatus): Promise<Committed> {
+    const status = await this.#set({ atime: "now", mtime: "now" });
+    return { status, isMerged: !isSameVersion(status, base) };
+  }
+
+  /** Another user than the author may have set the times. */
+  #set(wanted: PosixAttributes): Promise<FileStatus> {
+    const { cluster, address } = this.#view;
+    return cluster.asOpener(this.author, (identity) =>
+      address.byIdentity(identity, this.#node, (files, path) =>
+        files.posix.setAttributes(path, wanted),
+      ),
     );
   }
 }

@@ -26,6 +26,7 @@ import {
   LOCK_TYPES,
   NOTIFY_INVAL_INODE,
   NOTIFY_RESEND,
+  NOTIFY_STORE,
   PROTOCOL_MAJOR,
   PROTOCOL_MINOR,
   RESENT_BIT,
@@ -208,6 +209,17 @@ export function invalidation(node: number, dropsPages: boolean): Buffer {
   into.writeInt32LE(NOTIFY_INVAL_INODE, 4);
   writeU64(into, node, 16);
   writeI64(into, dropsPages ? 0 : -1, 24);
+  return into;
+}
+
+/** A notification, after which the kernel has these bytes, and a length that includes them. */
+export function storeNotification(node: number, offsetBytes: number, bytes: Uint8Array): Buffer {
+  const into = message(0, 24 + bytes.length);
+  into.writeInt32LE(NOTIFY_STORE, 4);
+  writeU64(into, node, 16);
+  writeU64(into, offsetBytes, 24);
+  into.writeUInt32LE(bytes.length, 32);
+  into.set(bytes, 40);
   return into;
 }
 

@@ -16,11 +16,12 @@ import { lengthOfAll, type Payload } from "../../../data_plane/payload.ts";
 import type { Task } from "../../../data_plane/thread_protocol.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
-import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
+import { invalidation, resendNotification, statusAnswer, storeNotification } from "./answer.ts";
 import { BlockingReads } from "./blocking_reads.ts";
 import type { DeviceReads } from "./device_port.ts";
 import { PolledReads } from "./device_reads.ts";
 import { fuseErrorOf } from "./errno.ts";
+import { PageNotifications } from "./page_notifications.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
 /** The mount has ended: before a read, or while that was taking a request. */
@@ -57,6 +58,9 @@ const RECORD_EVERY = 1024;
 /** Also covers requests that were read and not yet dispatched. */
 const UNRECORDED_MAX = 4 * RECORD_EVERY;
 
+/** Node's default is 4. */
+const POOL_THREADS = Number(process.env["UV_THREADPOOL_SIZE"]) || 4;
+
 /** Writes an answer. @returns false when nobody waits for it */
 export const WRITE_ANSWER: Task<[number, Uint8Array, readonly Payload[]], boolean> = {
   name: "writeAnswer",
@@ -87,6 +91,8 @@ export type KernelCache = {
   dropAttributes(node: number): void;
   /** Also drops the attributes. Waits for the answers to reads and writes of these pages. */
   dropPages(node: number): Promise<void>;
+  /** Raises the length to the end of these bytes, which must be the file's. Waits likewise. */
+  extend(node: number, offsetBytes: number, bytes: Uint8Array): Promise<void>;
 };
 
 export class FuseDevice implements KernelCache {
@@ -99,6 +105,13 @@ export class FuseDevice implements KernelCache {
   #killWatch: NodeJS.Timeout | undefined;
   /** Requests without an answer. */
   readonly #pending = new TransientMap<number, FuseRequest>();
+  /** By request, for those whose answers notifications wait for. */
+  readonly #answers = new TransientMap<number, PromiseWithResolvers<void>>();
+  readonly #notifications = new PageNotifications(
+    (message) => this.#notify(message),
+    (node) => this.#whenUnlocked(node),
+    POOL_THREADS,
+  );
 
   /** @param descriptor of /dev/fuse, with a mount that belongs to it */
   constructor(descriptor: number, handler: RequestHandler, recorder = NO_RECORDER) {
@@ -227,11 +240,30 @@ export class FuseDevice implements KernelCache {
     }
   }
 
-  /** Fails only for a node or a mount that the kernel no longer has. */
   dropPages(node: number): Promise<void> {
+    return this.#notifications.drop(node, invalidation(node, true));
+  }
+
+  extend(node: number, offsetBytes: number, bytes: Uint8Array): Promise<void> {
+    return this.#notifications.store(node, storeNotification(node, offsetBytes, bytes));
+  }
+
+  /** The kernel refuses it only for a node or a mount that it no longer has. */
+  #notify(message: Uint8Array): Promise<void> {
     if (!this.#isOpen) return Promise.resolve();
-    return new Promise((resolve) =>
-      write(this.#descriptor, invalidation(node, true), () => resolve()),
+    return new Promise((resolve) => write(this.#descriptor, message, () => resolve()));
+  }
+
+  #whenUnlocked(node: number): Promise<unknown> {
+    const holders = [...this.#pending.values()].filter(
+      (one) => one.node === node && "isPaged" in one.operation && one.operation.isPaged,
+    );
+    return Promise.all(
+      holders.map(({ unique }) => {
+        const answer = this.#answers.get(unique) ?? Promise.withResolvers<void>();
+        this.#answers.set(unique, answer);
+        return answer.promise;
+      }),
     );
   }
 
@@ -252,6 +284,8 @@ export class FuseDevice implements KernelCache {
    */
   send(unique: number, header: Uint8Array, pieces: readonly Payload[] = []): boolean {
     this.#pending.delete(unique);
+    this.#answers.get(unique)?.resolve();
+    this.#answers.delete(unique);
     if (!this.#isOpen) return false;
     this.#recorder.flush();
     const isShared = pieces.length > 0 && pieces.every((piece) => piece.isShared);

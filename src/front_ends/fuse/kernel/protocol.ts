@@ -81,7 +81,6 @@ export const INIT_FLAG_2 = {
   DIRECT_IO_ALLOW_MMAP: 1 << 4,
 } as const;
 
-/** Flags of a WRITE. */
 export const READ_FLAG = {
   /** The read names its program, which only direct reads do. */
   LOCK_OWNER: 1 << 1,
@@ -90,6 +89,8 @@ export const READ_FLAG = {
 export const WRITE_FLAG = {
   /** The kernel writes changed pages back, and has guessed the descriptor. */
   CACHE: 1 << 0,
+  /** The write names its program, which only direct writes do. */
+  LOCK_OWNER: 1 << 1,
 } as const;
 
 /** Flags in the answer to OPEN and CREATE. */
@@ -126,6 +127,8 @@ export const OPEN_MODE = {
   EXCLUSIVE: 0o200,
   TRUNCATE: 0o1000,
   APPEND: 0o2000,
+  /** O_DSYNC, which is also a part of O_SYNC. */
+  DATA_SYNC: 0o10000,
 } as const;
 
 /** Bits of renameat2(2). */
@@ -149,6 +152,8 @@ export const LOCK_TYPES = ["shared", "exclusive", "unlock"] as const;
 export const LOCK_FLOCK = 1;
 /** The code of a notification that drops attributes and pages of a node. */
 export const NOTIFY_INVAL_INODE = 2;
+/** The code of a notification that puts bytes into a node's pages, and extends it to their end. */
+export const NOTIFY_STORE = 4;
 /** The code of a notification after which all unanswered requests come again; Linux 6.9. */
 export const NOTIFY_RESEND = 7;
 /** The top bit of such a request's number, within its last byte. */

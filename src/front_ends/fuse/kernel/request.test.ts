@@ -46,6 +46,8 @@ test("decodeRequest() reads the bodies of the kernel's requests", () => {
         data: Buffer.from("abc\n"),
         isAppended: false,
         isMapped: false,
+        isPaged: true,
+        isSynchronous: false,
       },
     ],
     [
@@ -57,6 +59,8 @@ test("decodeRequest() reads the bodies of the kernel's requests", () => {
         data: Buffer.from("abc\n"),
         isAppended: true,
         isMapped: false,
+        isPaged: true,
+        isSynchronous: false,
       },
     ],
     [
@@ -68,6 +72,21 @@ test("decodeRequest() reads the bodies of the kernel's requests", () => {
         data: Buffer.from("abc\n"),
         isAppended: false,
         isMapped: true,
+        isPaged: true,
+        isSynchronous: false,
+      },
+    ],
+    [
+      `${HEADER("54", "10")} 0900000000000000 0400000000000000 04000000 02000000 0100000000000000 0194000000000000 6162630a`,
+      {
+        kind: "write",
+        handle: 9,
+        offsetBytes: 4,
+        data: Buffer.from("abc\n"),
+        isAppended: true,
+        isMapped: false,
+        isPaged: false,
+        isSynchronous: true,
       },
     ],
     [

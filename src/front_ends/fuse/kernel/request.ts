@@ -95,6 +95,10 @@ export type Operation =
       readonly isAppended: boolean;
       /** Pages that programs have changed through mappings. */
       readonly isMapped: boolean;
+      /** It goes through the page cache, where it may hold a page. */
+      readonly isPaged?: boolean;
+      /** By O_SYNC or O_DSYNC, of the descriptor or of this call. */
+      readonly isSynchronous?: boolean;
     }
   | {
       readonly kind: "allocate";
@@ -301,11 +305,17 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
       return { kind: "read", handle, offsetBytes, lengthBytes, isPaged };
     }
     case OPCODE.WRITE: {
-      const data = body.subarray(40, 40 + body.readUInt32LE(16));
-      const isAppended = (body.readUInt32LE(32) & OPEN_MODE.APPEND) !== 0;
-      const isMapped = (body.readUInt32LE(20) & WRITE_FLAG.CACHE) !== 0;
-      const [handle, offsetBytes] = [u64(body, 0), u64(body, 8)];
-      return { kind: "write", handle, offsetBytes, data, isAppended, isMapped };
+      const [how, mode] = [body.readUInt32LE(20), body.readUInt32LE(32)];
+      return {
+        kind: "write",
+        handle: u64(body, 0),
+        offsetBytes: u64(body, 8),
+        data: body.subarray(40, 40 + body.readUInt32LE(16)),
+        isAppended: (mode & OPEN_MODE.APPEND) !== 0,
+        isMapped: (how & WRITE_FLAG.CACHE) !== 0,
+        isPaged: (how & WRITE_FLAG.LOCK_OWNER) === 0,
+        isSynchronous: (mode & OPEN_MODE.DATA_SYNC) !== 0,
+      };
     }
     case OPCODE.FALLOCATE: {
       const endBytes = u64(body, 8) + u64(body, 16);

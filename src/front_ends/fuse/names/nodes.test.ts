@@ -9,5 +9,9 @@ test("files and directories have different inode numbers, however far apart thei
   const inodes = ids.map((id) => inodeOf(id));
   assert.equal(new Set(inodes).size, ids.length);
   assert.ok(inodes.every((inode) => inode > 0 && Number.isSafeInteger(inode)));
-  assert.equal(inodeOf(fileIdOf(5n)), Number(fileIdOf(5n)));
+});
+
+test("files that were created together differ in the low 16 bits of their inode numbers", () => {
+  const inodes = Array.from({ length: 2 ** 16 }, (_, n) => inodeOf(fileIdOf(1000n + BigInt(n))));
+  assert.equal(new Set(inodes.map((inode) => inode % 2 ** 16)).size, inodes.length);
 });

@@ -21,12 +21,17 @@ import {
   sourceOf,
 } from "../recovery/rows.ts";
 
-/** The number that stat(2) shows for an id. The root's id is 0, which readdir(3) passes over. */
+/** Directories that were imported from Alluxio have ids that files have as containers. */
+const FILE_INODES_MIN = 2 ** 52;
+
+/**
+ * The number that stat(2) shows for an id. Archives keep only its low bits, which are the same in
+ * the ids of all files. The root's id is 0, which readdir(3) passes over.
+ */
 export function inodeOf(clusterId: bigint): number {
   const id = clusterId as InodeId;
-  // The low bits of long ids repeat. Even numbers are free, since the id of a file is odd.
-  if (id > Number.MAX_SAFE_INTEGER && isFileId(id)) return 2 ** 52 + 2 * Number(containerIdOf(id));
-  return Number(BigInt.asUintN(53, id)) || Number.MAX_SAFE_INTEGER;
+  if (isFileId(id)) return FILE_INODES_MIN + Number(containerIdOf(id));
+  return Number(BigInt.asUintN(52, id)) || Number.MAX_SAFE_INTEGER;
 }
 
 /** Equal for statuses with equal bytes. */
@@ -45,6 +50,8 @@ export interface OpenVersion {
   readonly lengthBytes: number;
   /** The time of the last write that is not committed. */
   readonly modified: Instant | null;
+  /** The same, also for attributes. */
+  readonly changed: Instant | null;
   /** Attributes that the next commit sets. */
   readonly deferred?: NewAttributes | undefined;
   readonly isRemoved: boolean;
@@ -87,6 +94,8 @@ export class Node {
   /** The versions whose pages and whose length the kernel may have. */
   pagesVersion = "";
   lengthVersion = "";
+  /** The length that the kernel has; NaN if only the previous process knew it. */
+  kernelBytes = Number.NaN;
   /** Whether the kernel has read pages of that version into its cache. */
   hasPages = false;
 

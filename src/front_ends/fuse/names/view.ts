@@ -9,6 +9,7 @@
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
 import { ignoring, RockpoolError } from "../../../base/common/errors.ts";
 import type { Path } from "../../../base/common/path.ts";
+import type { Instant } from "../../../base/common/posix.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { StatusOptions } from "../../../client/options.ts";
@@ -81,6 +82,10 @@ function needsNewNode(node: Node, { status, askedAt }: Known): boolean {
   const isCurrent = askedAt > Math.max(node.askedAt, node.changedAt);
   const isClosed = (node.type === "file" || node.type === "symlink") && node.openCount === 0;
   return status.linkCount === 1 && isCurrent && isClosed;
+}
+
+function later(one: Instant, other: Instant): Instant {
+  return (one.seconds - other.seconds || one.nanoseconds - other.nanoseconds) > 0 ? one : other;
 }
 
 /** Each new file begins with a missing name, and an error would be thrown anew at every `await`. */
@@ -362,13 +367,13 @@ export class View {
     const content = open?.status ?? known.status;
     const modified = open?.modified ?? null;
     node.lengthVersion = versionOf(content);
+    node.kernelBytes = linkTarget?.length ?? (open ?? content).lengthBytes;
     const attributes: Attributes = {
       inode: node.inode,
-      sizeBytes:
-        type === "directory" ? 4096 : (linkTarget?.length ?? (open ?? content).lengthBytes),
+      sizeBytes: type === "directory" ? 4096 : node.kernelBytes,
       accessed: deferred?.atime ?? content.atime,
       modified: deferred?.mtime ?? modified ?? content.mtime,
-      changed: modified ?? content.ctime,
+      changed: later(content.ctime, open?.changed ?? content.ctime),
       mode: FILE_TYPE[type] | (type === "symlink" ? 0o777 : specialBits | (deferred?.mode ?? mode)),
       linkCount,
       uid,

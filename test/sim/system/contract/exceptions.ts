@@ -3,7 +3,7 @@
  * and `--without NAME` turns one into a failure with a minimal example.
  * @module
  */
-import { ABSENT, type Content, cellsOf, UNREADABLE } from "./content.ts";
+import { ABSENT, type Content, UNREADABLE } from "./content.ts";
 import { concerns } from "./excuses.ts";
 import {
   ATTRIBUTES_MS,
@@ -126,19 +126,6 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
           )
           .map((path) => perhaps(call, { kind: "delete", path })),
       ),
-  },
-
-  /** A file that is open on a mount follows a patch before the kernel learns its new length. */
-  cachedLength: {
-    amends: (history) => ({
-      ...history,
-      calls: history.calls.map((call) => {
-        if (call.kind !== "read" || !isOnMount(call)) return call;
-        const patches = changesOf(history, call.path).filter(({ kind }) => kind === "patch");
-        const cellCount = cellsOf(call.seen?.[0] ?? "").length;
-        return patches.some(rivals(call)) ? { ...call, cellCount } : call;
-      }),
-    }),
   },
 
   /** A kernel sends no rename between two hard links whose names it has cached. */

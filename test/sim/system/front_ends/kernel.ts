@@ -70,6 +70,11 @@ export class Caches implements KernelCache {
     this.lengths.delete(node);
     this.pages.delete(node);
   }
+
+  /** A length that was dropped is asked for again. */
+  async extend(node: number): Promise<void> {
+    this.lengths.delete(node);
+  }
 }
 
 export class Kernel {
@@ -181,9 +186,12 @@ export class Kernel {
       handle,
       offsetBytes: 0,
       lengthBytes: READ_BYTES,
+      isPaged: true,
     });
     this.#caches.pages.set(node, bytes);
-    return bytes.subarray(0, lengthBytes);
+    if (bytes.length <= lengthBytes) return bytes;
+    // The program reads on at the old end, where the kernel asks for a length that it has dropped.
+    return bytes.subarray(0, Math.max(lengthBytes, await this.#lengthOf(node)));
   }
 
   async write({ node, handle, flags }: Descriptor, data: Buffer, atBytes: number): Promise<void> {
