@@ -41,7 +41,7 @@ export const CORE = [
   },
   { name: "raft-seeds", seconds: 45, command: "node scripts/sim.mjs --seeds 10" },
   { name: "processes", seconds: 820, files: ["test/process/"] },
-  { name: "mounts", seconds: 265, files: below("test/process", "mount lost_mount") },
+  { name: "mounts", seconds: 310, files: below("test/process", "mount lost_mount") },
   { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
   {
     name: "data-paths",
