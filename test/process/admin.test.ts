@@ -320,6 +320,8 @@ describe("administration", () => {
     mkdirSync(join(home, "logs"), { recursive: true });
     writeFileSync(join(home, "logs/master.log"), `2026-11-21 a line with ${SECRET} in it\n`);
     const output = join(folder, "archives");
+    const password = "a password that only its file has";
+    writeFileSync(join(cluster.dir, "master-1/conf/ldap-password"), password);
     const { exit, stdout } = await cluster.masterCli(
       1,
       "info",
@@ -346,7 +348,7 @@ describe("administration", () => {
       "jvm/README.txt",
     ])
       assert.match(files, new RegExp(part.replace(".", "\\.")));
-    const found = await run("grep", ["-rl", SECRET, output]).then(
+    const found = await run("grep", ["-rl", "-e", SECRET, "-e", password, output]).then(
       ({ stdout: names }) => names,
       () => "",
     );

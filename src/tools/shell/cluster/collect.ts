@@ -14,7 +14,6 @@ import { join, resolve } from "node:path";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import { askWeb, type WebAccess, type WebQuestion } from "../../../network/tls/ask_web.ts";
-import { SECRETS_FILE } from "../../../network/tls/sealed_options.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command } from "../core/command.ts";
@@ -29,6 +28,8 @@ const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const COMMAND_MS = 20_000;
 const ASK_MS = 5000;
+/** Other files beside them hold tokens, keys or passwords, in forms that cannot be masked. */
+const SETTINGS_FILES = /\.(properties|xml|sh)$|^(masters|workers)$/;
 /** Prefixes of the names of log files. */
 const LOG_PREFIXES = ["master", "worker", "job_", "proxy", "fuse", "task", "user", "rockpool"];
 
@@ -90,7 +91,7 @@ async function* configuration({ session }: About): AsyncGenerator<Item> {
   for (const name of await readdir(confDir)) {
     const path = join(confDir, name);
     const facts = await stat(path);
-    if (!facts.isFile() || name.endsWith(".template") || name === SECRETS_FILE) continue;
+    if (!facts.isFile() || !SETTINGS_FILES.test(name)) continue;
     yield { path: `conf/${name}`, text: await endOf(path), modifiedMs: facts.mtimeMs };
   }
   const lines = session.configuration
