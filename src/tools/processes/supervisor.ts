@@ -83,7 +83,7 @@ export function runDaemon(command: DaemonCommand): Promise<number> {
 /** Starts a daemon in its own session, so that Ctrl-C at the terminal does not reach it. */
 export function spawnDaemon(command: DaemonCommand, logFile: string) {
   const logFromByte = logEnd(logFile);
-  const log = openSync(logFile, "a");
+  const log = openSync(logFile, "a", 0o600); // it names private files
   using _ = { [Symbol.dispose]: () => closeSync(log) };
   const child = startDaemon(command, { detached: true, stdio: ["ignore", log, log] });
   let ended: string | null = null;
