@@ -321,7 +321,7 @@ export class FileSystem {
   async createDirectory(path: string, options: CreateDirectoryOptions = {}): Promise<void> {
     const { isRecursive = true, allowExists = false } = checked(options);
     const defaults = await this.#defaultsAt(path, signalOf(options));
-    const mode = options.mode ?? 0o777 & ~defaults.umask;
+    const mode = options.mode ?? (options.modeLimit ?? 0o777) & ~defaults.umask;
     const isPersisted = storesInUfs(options.writeType ?? defaults.writeType);
     const { ttlMs = defaults.ttlMs, ttlAction = defaults.ttlAction } = options;
     const { xattr = new Map() } = options;
@@ -366,7 +366,7 @@ export class FileSystem {
       isStaged,
       isRewrite,
       isRecursive: options.isRecursive ?? true,
-      mode: options.mode ?? 0o666 & ~defaults.umask,
+      mode: options.mode ?? (options.modeLimit ?? 0o777) & 0o666 & ~defaults.umask,
       blockSizeBytes,
       writeType,
       sendsOnlyBlocks,

@@ -131,6 +131,8 @@ export type CreateDirectoryOptions = CallOptions & {
   readonly allowExists?: boolean;
   /** POSIX mode bits. The umask is not applied to them. */
   readonly mode?: number;
+  /** Without `mode`: the bits that the default mode may have. */
+  readonly modeLimit?: number;
   readonly writeType?: WriteType;
   readonly ttlMs?: number;
   readonly ttlAction?: TtlAction;
@@ -159,6 +161,8 @@ export type CreateFileOptions = CallOptions & {
    */
   readonly replay?: { readonly lengthBytes: number; readonly onLazy: () => void };
   readonly mode?: number;
+  /** Without `mode`: the bits that the default mode may have. */
+  readonly modeLimit?: number;
   readonly blockSizeBytes?: number;
   readonly writeType?: WriteType;
   readonly replicationMin?: number;

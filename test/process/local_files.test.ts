@@ -6,9 +6,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
+  chmodSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -96,6 +98,31 @@ describe("the shell and local files", () => {
     assert.deepEqual((await fs("ls", "-R", "/m")).stdout.match(/\/m\/\S*/g), ["/m/d", "/m/d/file"]);
     await fs("copyFromLocal", join(folder, "d"), "/m/d2");
     await fs("copyToLocal", "/m/d", join(folder, "d3"));
+  });
+
+  test("a copy is no more open than its source and the umask allow", async () => {
+    const folder = folderWith("modes", "tree/private", "tree/open", "tree/closed/inner");
+    chmodSync(join(folder, "tree/private"), 0o600);
+    chmodSync(join(folder, "tree/closed"), 0o700);
+    await fs("copyFromLocal", join(folder, "tree"), "/modes");
+    await fs("cp", "-R", "/modes", "/modes2");
+    await fs("copyToLocal", "/modes2", join(folder, "back"));
+    const modes = { private: 0o600, open: 0o644, closed: 0o700, "": 0o755 };
+    for (const [name, mode] of Object.entries(modes))
+      assert.equal(
+        statSync(join(folder, "back", name)).mode & 0o777,
+        mode & ~process.umask(),
+        name,
+      );
+
+    const umask = process.umask(0o077);
+    await fs("cp", "/modes/open", "/modes/mine").finally(() => process.umask(umask));
+    assert.match((await fs("ls", "/modes/mine")).stdout, /^-rw------- /);
+  });
+
+  test("journal, metastore and logs are closed to other accounts", () => {
+    for (const name of ["master-1/journal", "master-1/metastore", "logs/master-1.log"])
+      assert.equal(statSync(join(cluster.dir, name)).mode & 0o077, 0, name);
   });
 
   test("a source with percent escapes is the reading that exists, and is refused if both do", async () => {

@@ -44,10 +44,16 @@ function reasonOf(error: unknown, parent: string): string {
  * Creates a folder and its missing parents.
  * @param what the thing that needs the folder, for the message: "the journal"
  * @param remedy advice for when it cannot be created: "Set … to a folder of yours"
+ * @param mode of the folders that are created, less the umask
  * @returns the topmost folder that was created; null when it already existed
  * @throws RockpoolError UNAVAILABLE with path, reason and remedy
  */
-export function makeFolder(path: string, what: string, remedy: string): string | null {
+export function makeFolder(
+  path: string,
+  what: string,
+  remedy: string,
+  mode = 0o777,
+): string | null {
   const missing: string[] = [];
   let at = resolve(path);
   const refuse = (reason: string, cause?: unknown) =>
@@ -69,7 +75,7 @@ export function makeFolder(path: string, what: string, remedy: string): string |
     if (kind === "other") throw refuse(`${at} is not a folder`);
     for (const folder of missing.toReversed()) {
       at = dirname(folder);
-      makeOne(folder);
+      makeOne(folder, mode);
     }
   } catch (error) {
     if (error instanceof RockpoolError) throw error;
@@ -79,9 +85,9 @@ export function makeFolder(path: string, what: string, remedy: string): string |
 }
 
 /** Creates one level. Another process may do so at the same moment. */
-function makeOne(folder: string): void {
+function makeOne(folder: string, mode: number): void {
   try {
-    mkdirSync(folder);
+    mkdirSync(folder, mode);
   } catch (error) {
     if (codeOf(error) !== "EEXIST" || kindOf(folder) !== "folder") throw error;
   }

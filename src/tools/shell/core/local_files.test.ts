@@ -29,7 +29,9 @@ const folder = mkdtempSync(join(tmpdir(), "rockpool-local-files-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 function write(path: string, text: string, mode: number | null = null): Promise<void> {
-  return writeLocal(path, mode, (sink) => pipeline(Readable.from([Buffer.from(text)]), sink));
+  return writeLocal(path, mode ?? { limit: 0o777 }, (sink) =>
+    pipeline(Readable.from([Buffer.from(text)]), sink),
+  );
 }
 
 test("expandLocal() expands wildcards, and finds names that contain a star", async () => {
@@ -81,7 +83,7 @@ test("writeLocal() follows links, keeps permissions, and replaces a file only by
   assert.ok(lstatSync(link).isSymbolicLink());
   assert.equal(readFileSync(script, "utf8"), "new");
   assert.equal(statSync(script).mode & 0o777, 0o750);
-  const broken = writeLocal(script, null, () => Promise.reject(new Error("no more")));
+  const broken = writeLocal(script, { limit: 0o777 }, () => Promise.reject(new Error("no more")));
   await assert.rejects(broken, /no more/);
   assert.equal(readFileSync(script, "utf8"), "new");
   await write(script, "newer", 0o640);
@@ -194,7 +196,7 @@ test("writeLocal() does not replace a file that its user may not write", (t) => 
   // Root may write any file.
   const program = `const { writeLocal } = await import("./src/tools/shell/core/local_files.ts");
     if (process.getuid() === 0) process.setuid(65534);
-    await writeLocal(process.argv[1], null, async () => {}).catch(({ code }) => console.log(code));`;
+    await writeLocal(process.argv[1], 0o644, async () => {}).catch(({ code }) => console.log(code));`;
   const said = execFileSync(process.execPath, ["--input-type=module", "-e", program, path]);
   assert.equal(said.toString(), "EACCES\n");
   assert.equal(readFileSync(path, "utf8"), "old");

@@ -134,12 +134,12 @@ async function* bytesOf(path: string, signal: AbortSignal): AsyncGenerator<Uint8
  * Writes a local file. `fill` writes to a stream, and the file appears when it has finished, with
  * owner and mode of the file that it replaces. Links are followed. A pipe, a device and an open
  * file of a process get the data directly.
- * @param mode mode of a new file; null: according to the umask
+ * @param mode the exact mode, or the bits that a new file may have as far as the umask allows
  * @param made the files of the same command, which are not replaced
  */
 export async function writeLocal(
   path: string,
-  mode: number | null,
+  mode: number | { readonly limit: number },
   fill: (sink: Writable) => Promise<void>,
   made = new MadeFiles(),
 ): Promise<void> {
@@ -159,18 +159,18 @@ export async function writeLocal(
   const target = replaced === null ? path : await realpath(path);
   if (replaced !== null) await access(target, constants.W_OK); // a rename would not ask
   const temporary = join(dirname(target), `.${randomUUID()}.copy`);
-  const wanted = mode ?? (replaced === null ? null : replaced.mode & 0o7777);
+  const wanted = typeof mode === "number" || replaced === null ? mode : replaced.mode & 0o7777;
   const sink = createWriteStream(temporary, {
     flags: "wx",
     highWaterMark: BUFFER_BYTES,
     flush: replaced !== null, // a crash must not leave neither of them
     // Until it is complete, only the owner may read the file.
-    ...(wanted === null ? {} : { mode: wanted & 0o700 }),
+    mode: typeof wanted === "number" ? wanted & 0o700 : wanted.limit & 0o666,
   });
   try {
     await fill(sink);
     if (replaced !== null) await giveTo(temporary, replaced);
-    if (wanted !== null) await chmod(temporary, wanted);
+    if (typeof wanted === "number") await chmod(temporary, wanted);
     await made.name(temporary, target);
   } catch (error) {
     sink.destroy();

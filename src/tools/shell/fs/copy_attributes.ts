@@ -1,5 +1,5 @@
 /**
- * Owner, group, mode and access control lists of copies, for `fs cp -p`.
+ * The mode of copies, and for `fs cp -p` their owner, group and access control lists.
  *
  * A directory gets its own mode after its last file, so that a read-only one can be filled.
  * @module
@@ -11,11 +11,17 @@ import type { AclChange } from "../../../client/master_client.ts";
 import type { Entry, Place } from "./copy_places.ts";
 
 /** Bits that the owner of a directory needs to fill it. */
-const FILLING_BITS = 0o700;
+const OWNER_BITS = 0o700;
 
 /** The mode of a directory while it is filled. */
 export function fillingMode({ mode }: Entry): number {
-  return mode | FILLING_BITS;
+  return mode | OWNER_BITS;
+}
+
+/** The mode bits that a new copy may have: it gives others no more than its source and the umask do. */
+export function modeLimitOf(source: Entry | null): number {
+  const mode = source === null || source.isStream ? 0o777 : source.mode;
+  return (mode & 0o077 & ~process.umask()) | OWNER_BITS;
 }
 
 /** Calls `whenFull` when all parts of a directory that were begun have ended. */

@@ -30,7 +30,7 @@ import { type Console, sayNames } from "../core/console.ts";
 import { readLocalStream, writeLocal } from "../core/local_files.ts";
 import { MadeFiles } from "../core/made_files.ts";
 import type { Progress } from "../core/progress.ts";
-import { Filling, fillingMode, keepAttributes } from "./copy_attributes.ts";
+import { Filling, fillingMode, keepAttributes, modeLimitOf } from "./copy_attributes.ts";
 import { isInsideByMount } from "./copy_mounted.ts";
 import {
   alreadyExists,
@@ -421,12 +421,13 @@ export class TreeCopy {
 
   async #makeDirectory(place: Place, entry: Entry | null): Promise<void> {
     if (place.kind === "standard") throw toStandard();
+    const modeLimit = modeLimitOf(entry);
     if (place.kind === "local") {
-      makeFolder(place.path, "the copy", "Copy to a folder that you may write in");
+      makeFolder(place.path, "the copy", "Copy to a folder that you may write in", modeLimit);
       return;
     }
     const isPreserving = this.#options.isPreserving && entry !== null;
-    const mode = isPreserving ? { mode: fillingMode(entry) } : {};
+    const mode = isPreserving ? { mode: fillingMode(entry) } : { modeLimit };
     const { signal } = this.#console;
     // The end of a directory's time to live would take files that are newer than it.
     const options = { allowExists: true, signal, ttlMs: -1, ...mode };
@@ -474,7 +475,7 @@ export class TreeCopy {
     if (to.kind === "standard") return this.#print(from, source);
     const fill = (sink: Writable) => pipeline(source, this.#counted(from, entry), sink, { signal });
     try {
-      const mode = this.#options.isPreserving ? entry.mode : null;
+      const mode = this.#options.isPreserving ? entry.mode : { limit: modeLimitOf(entry) };
       await writeLocal(to.path, mode, fill, this.#madeFiles);
     } finally {
       source.destroy();
@@ -506,7 +507,8 @@ export class TreeCopy {
     try {
       // A private file stays private when it is written anew.
       const mode = this.#options.isPreserving ? entry.mode : replaced?.mode;
-      const options = { isOverwrite, signal, ...(mode === undefined ? {} : { mode }) };
+      const access = mode === undefined ? { modeLimit: modeLimitOf(entry) } : { mode };
+      const options = { isOverwrite, signal, ...access };
       sink = await to.files.createFile(to.path, { ...options, ...lease, isStaged: isOverwrite });
     } catch (error) {
       source.destroy();
