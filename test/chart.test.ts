@@ -154,6 +154,8 @@ describe("the Helm chart", { skip }, () => {
     );
     const properties = { "rockpool.data.memory": "128MB" };
     assert.equal(await sizes({ properties }), `128 ${256 + 4 * 16 + 128}Mi`);
+    const referred = { "rockpool.data.memory": `\${rockpool.worker.fetch.memory}` };
+    await assert.rejects(sizes({ properties: referred }), /Write that property as a size/);
     const gibibyte = { "rockpool.data.memory": "1GiB" };
     assert.equal(await sizes({ properties: gibibyte }), await sizes({}));
     assert.equal(await sizes({ workers: { resources: { limits: null } } }), await sizes({}));

@@ -13,6 +13,9 @@
 
 {{/* The same for the size of a property, such as 512MB or 1GiB. */}}
 {{- define "rockpool.propertyMebibytes" -}}
+{{- if not (regexMatch "^ *[0-9.][0-9.e+]* *[A-Za-z]* *$" (toString .)) }}
+{{- fail (printf "The chart computes memory requests from %v. Write that property as a size, such as 512MB" .) }}
+{{- end }}
 {{- regexReplaceAll "([KMGT])I?B?$" (toString . | upper | replace " " "") "${1}i" | trimSuffix "B" | include "rockpool.mebibytes" }}
 {{- end }}
 
