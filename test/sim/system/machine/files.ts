@@ -131,6 +131,7 @@ export function virtualizeFiles(): void {
     Reflect.get(fs, name)[promisify.custom] = async (...values: unknown[]) => ({
       [count]: await promised(name)(...values),
     });
-  const opendir = (path: string) => promised("readdir")(path, { withFileTypes: true });
+  const opendir = (path: string, options = {}) =>
+    promised("readdir")(path, { ...options, withFileTypes: true });
   Object.assign(fs.promises, { open, opendir });
 }
