@@ -77,7 +77,7 @@ type Hurt = { readonly first: LogIndex; readonly name: string; readonly why: str
 const REMEDY =
   "Bring the object back from a copy, or from an older version in the store. If there is none, and a master still leads, keep it running, " +
   "make any change, and run `bin/rockpool journal checkpoint`. Else format the journal anew and start from the " +
-  "newest backup; `bin/rockpool journal repair --accept-loss-after <n>` says what else can be done";
+  "newest backup; `bin/rockpool journal repair --accept-loss-after <n>` gives up the entries after n instead";
 const SPARE_REMEDY =
   "Nothing is lost: masters begin from a checkpoint behind it. Find out who changed the store";
 const FENCE_REMEDY =

@@ -91,6 +91,9 @@ test("a master without a note keeps the leader's disk, unless the store says tha
   rmSync(join(home, "disks.json"));
   writeFileSync(join(root, "f"), "x");
   assert.equal(await missedAfter(async () => root), root, "a stray file");
+  rmSync(join(home, "disks.json"));
+  await missedAfter(noLeader);
+  assert.equal(await missedAfter(async () => root), root, "the leader is asked again");
   // This host has the files on its own disk.
   writeFileSync(join(root, NO_DISK), "");
   await missedAfter(noLeader);

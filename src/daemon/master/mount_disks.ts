@@ -7,7 +7,7 @@
  * others.
  * @module
  */
-import { ignoring, isRockpoolError } from "../../base/common/errors.ts";
+import { isRockpoolError } from "../../base/common/errors.ts";
 import { ROOT_INODE_ID } from "../../base/common/ids.ts";
 import { ROOT_PATH } from "../../base/common/path.ts";
 import type { Clock } from "../../base/world/ports.ts";
@@ -73,7 +73,7 @@ export function storeNotes(
       const { kind, store, path } = locate(ufsUri);
       if (kind === "local") {
         // First, since the folder below a disk that is missing here may have files.
-        await disks.noteUnseen(path, () => leader.diskOf(BigInt(mountId)).catch(ignoring()));
+        await disks.noteUnseen(path, () => leader.diskOf(BigInt(mountId)));
         return await disks.note(path);
       }
       if (kind !== "hdfs") return true;

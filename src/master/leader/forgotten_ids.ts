@@ -95,13 +95,15 @@ export class ForgottenIds {
     const newestId = Number(containerIdOf(newest));
     const nextContainerId = newestId + GAP;
     const isAhead = newestId >= view.ids().nextContainerId;
-    if (isAhead || (newestId >= this.#gap.from && newestId < this.#gap.to))
-      this.#onRewound(this.#startedMs);
+    if (newestId >= this.#gap.from && newestId < this.#gap.to) this.#onRewound(this.#startedMs);
     if (this.#isSkipping || !isAhead || nextContainerId > CONTAINER_ID_MAX) return;
     this.#isSkipping = true;
     void this.#skipTo(nextContainerId).then((isDone) => {
       this.#isSkipping = false;
-      if (isDone) this.#parts.onEvent({ kind: "idsSkipped", newestId, nextContainerId });
+      // A deposed leader gets the blocks of its successor, too, but commits nothing.
+      if (!isDone) return;
+      this.#onRewound(this.#startedMs);
+      this.#parts.onEvent({ kind: "idsSkipped", newestId, nextContainerId });
     });
   }
 }

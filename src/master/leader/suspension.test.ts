@@ -11,7 +11,8 @@ import {
   NO_CHANGE,
   until,
 } from "../namespace/master_fixture.ts";
-import { COMPLETE, createMaster, list, root } from "./ufs_fixture.ts";
+import { Proposer, SYSTEM } from "./proposer.ts";
+import { COMPLETE, createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -74,6 +75,37 @@ test("a block with an id that the start has skipped shows that the journal is an
   world.pass(HOUR_MS);
   await passUntil(master, () => master.suspension.held.expiredPath === "/old");
   assert.ok(isStored());
+});
+
+test("a block from beyond the journal counts as a rewind only if this master still leads", async () => {
+  const { start } = await stoppedMaster();
+  const master = start();
+  await list(master, "/");
+  const beyond = blockIdOf(BigInt(master.state.view.ids().nextContainerId) + 5n, 0);
+  const has = (wanted: string) => master.events.some(({ kind }) => kind === wanted);
+  master.journal.lose();
+  master.blockNamespace.noteNewest(beyond);
+  await until(() => has("backgroundFailed"));
+  master.journal.gain();
+  await list(master, "/");
+  assert.equal(await master.suspension.resume(), false);
+  master.blockNamespace.noteNewest(beyond);
+  await until(() => has("suspended"));
+});
+
+test("queued files of a held mount are not stored before the cluster is resumed", async () => {
+  const master = createMaster();
+  const { fileSystem, persistQueue, suspension, state, journal, world } = master;
+  const mount = { isReadOnly: false, isShared: false, isRemount: false, properties: new Map() };
+  await fileSystem.mount(root, at("/m"), { ...mount, ufsUri: newFolder() });
+  await writeAsync(master, "/m/f", [1]);
+  const waiting = () => Array.from(persistQueue.waiting(null)).length;
+  const throughMs = world.clock.wallMs();
+  const suspend = { kind: "suspend", throughMs, belowContainerId: 0, holdsMounts: true } as const;
+  await new Proposer(journal, state, world.clock).propose(SYSTEM, suspend);
+  assert.equal(waiting(), 0);
+  await suspension.resume();
+  assert.equal(waiting(), 1);
 });
 
 test("a plain restart suspends nothing", async () => {

@@ -159,6 +159,11 @@ export class MountTable {
     );
   }
 
+  /** False for a read-only or held mount. */
+  isWritable(mount: MountRow): boolean {
+    return !mount.isReadOnly && !this.held.includes(mount);
+  }
+
   /** @throws RockpoolError PERMISSION_DENIED for a path under a read-only or held mount */
   checkWritable(path: Path): MountedPath {
     const mounted = this.resolve(path);

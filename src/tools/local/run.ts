@@ -2,8 +2,10 @@
  * `local run`: runs a cluster in the foreground and prints events, until Ctrl-C.
  * @module
  */
+
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { RESTORED_WARNING } from "../processes/daemon_log.ts";
 import { isFoundFrom, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {
   type LocalParts,
@@ -83,9 +85,7 @@ function quotaLine(cluster: LocalCluster): string {
 /** A restored cluster may be a trial beside the one whose backup it is. */
 function restoreWarning({ definitions }: LocalCluster): string[] {
   if (!definitions.some((one) => one.startsWith(`${MasterKeys.initFromBackup.key}=`))) return [];
-  return [
-    "Warning: after a restore, old TTLs remove nothing and the backup's mounts are read-only, until `fsadmin resume`.",
-  ];
+  return [RESTORED_WARNING];
 }
 
 /** Commands to try in a cluster that serves no store. */

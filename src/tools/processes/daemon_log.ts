@@ -69,3 +69,6 @@ export function requireNotKeptOut(path: string, fromByte: number, who: string): 
       "If it was the only one with the newest data, put its old journal folder back instead",
   );
 }
+
+export const RESTORED_WARNING =
+  "Warning: after a restore, old TTLs remove nothing and the backup's mounts are read-only, until `fsadmin resume`.";

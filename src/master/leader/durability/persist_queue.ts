@@ -83,6 +83,7 @@ export class JournaledPersistQueue implements PersistQueue {
         if (row.state !== "waiting") continue;
         const { tempUfsPath } = row;
         const mount = mounts.holding(tempUfsPath);
+        if (mount !== null && mounts.held.includes(mount)) continue;
         const mountId = mount === null ? null : BigInt(mount.mountId);
         const isDeferred =
           this.#parts.staging.isDeferred(fileId) || this.#newNames.isDelayed(fileId);

@@ -87,8 +87,8 @@ export class PersistWaits {
     if (file?.kind !== "file") return false;
     if (!file.isCompleted || isSetAside(file)) return true;
     const path = view.pathOf(file.id);
-    return (
-      path !== null && (view.mounts().resolve(path).mount.isReadOnly || isReserved(view, path))
-    );
+    if (path === null) return false;
+    const mounts = view.mounts();
+    return !mounts.isWritable(mounts.resolve(path).mount) || isReserved(view, path);
   }
 }

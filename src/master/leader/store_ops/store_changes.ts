@@ -100,7 +100,9 @@ export class StoreChanges {
   #mayRetry(row: IntentRow): boolean {
     const { view } = this.#parts.state;
     const { action } = row;
-    if (isMove(action) || view.mounts().holding(action.ufsPath)?.isReadOnly === true) return false;
+    if (isMove(action)) return false;
+    const mount = view.mounts().holding(action.ufsPath);
+    if (mount !== null && !view.mounts().isWritable(mount)) return false;
     const isHarmless = "mode" in action || isTemporary(action.ufsPath);
     return isHarmless && isStillWanted(view, view.mounts(), row);
   }

@@ -23,7 +23,7 @@ import { PidFile } from "../../../base/world/pid_file.ts";
 import { isRunning, type ProcessIdentity } from "../../../base/world/process_table.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import { nameWarnings } from "../../launch/visible_name.ts";
-import { lastLines } from "../../processes/daemon_log.ts";
+import { lastLines, RESTORED_WARNING } from "../../processes/daemon_log.ts";
 import { prepareStop } from "../../processes/planned_stop.ts";
 import { type NamedPort, requireFree } from "../../processes/ports.ts";
 import { askHealth, type Health } from "../../processes/probe.ts";
@@ -213,6 +213,7 @@ export class HostDaemon {
       if (done !== undefined) {
         for (const [, line] of text.matchAll(/(left behind in Alluxio: .*)/g))
           await say(this.#console, `Warning: ${line}`);
+        await say(this.#console, RESTORED_WARNING);
         return say(this.#console, done);
       }
       const why = /backup is not restored: .*/.exec(text)?.[0];
