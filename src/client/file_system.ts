@@ -633,14 +633,14 @@ export class FileSystem {
 
   /**
    * Removes a mount with all metadata and cached blocks below it, but nothing in the under store.
-   * @param options `onWarning` is told of discarded metadata that only the masters had
+   * @param options `isUnchecked` discards metadata that only the masters have, instead of failing
    */
   async unmount(
     path: string,
-    options: CallOptions & { readonly onWarning?: (text: string) => void } = {},
+    options: CallOptions & { readonly isUnchecked?: boolean } = {},
   ): Promise<void> {
-    const warning = await this.#context.master.unmount(parsePath(path), signalOf(options));
-    if (warning !== undefined) options.onWarning?.(warning);
+    const { isUnchecked = false } = options;
+    await this.#context.master.unmount(parsePath(path), isUnchecked, signalOf(options));
   }
 
   /** Replaces all options of a mount. */

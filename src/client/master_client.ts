@@ -574,9 +574,9 @@ export class MasterClient {
     await this.#port.unary(FILES.Mount, { alluxioPath, ufsPath, options: wire }, signal);
   }
 
-  async unmount(alluxioPath: string, signal: Signal): Promise<string | undefined> {
-    const options = { commonOptions: this.#commonOptions() };
-    return (await this.#port.unary(FILES.Unmount, { alluxioPath, options }, signal)).warning;
+  async unmount(alluxioPath: string, unchecked: boolean, signal: Signal): Promise<void> {
+    const options = { commonOptions: this.#commonOptions(), unchecked };
+    await this.#port.unary(FILES.Unmount, { alluxioPath, options }, signal);
   }
 
   async updateMount(alluxioPath: string, options: MountOptions, signal: Signal): Promise<void> {

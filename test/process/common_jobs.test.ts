@@ -69,7 +69,7 @@ test("a tree with a link to a directory is loaded and copied", async () => {
   assert.match(stderr, /Skipped \/model\/latest: it is a link to "v1"/);
 });
 
-test("an upload with encryption and metadata succeeds, and so does the unmount of its store", async (t) => {
+test("an upload with encryption and metadata succeeds, and its store is unmounted only with -U", async (t) => {
   const s3 = proxy.connect();
   t.after(() => s3.destroy());
   mkdirSync(join(cluster.dir, "box"));
@@ -79,5 +79,7 @@ test("an upload with encryption and metadata succeeds, and so does the unmount o
   assert.equal(reply.ServerSideEncryption, undefined);
   await cluster.until("the proxy warns", () => /s3HeaderIgnored bucket=box/.test(proxy.log));
   assert.equal((await s3.send(new ListObjectsV2Command({ Bucket: "box" }))).KeyCount, 1);
-  assert.match((await fs("unmount", "/box")).stderr, /Discarded the S3 metadata of \/box\/a/);
+  const { stderr } = await cluster.cli("fs", "unmount", "/box");
+  assert.match(stderr, /only the masters have the S3 metadata of \/box\/a/);
+  await fs("unmount", "-U", "/box");
 });

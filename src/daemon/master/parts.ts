@@ -211,7 +211,6 @@ function createNamespace(
       deleteBlocked: "warn",
       jobCommitDelayed: "warn",
       restoreInterrupted: "warn",
-      metadataDiscarded: "warn",
       syncFailed: "warn",
       ttlExpired: "debug",
       ttlRefused: "warn",

@@ -42,7 +42,6 @@ export type NamespaceEvent =
   | { readonly kind: "syncFailed"; readonly path: Path; readonly message: string }
   | { readonly kind: "mounted"; readonly path: Path; readonly ufsUri: string }
   | { readonly kind: "unmounted"; readonly path: Path }
-  | { readonly kind: "metadataDiscarded"; readonly path: Path; readonly message: string }
   | { readonly kind: "mountUpdated"; readonly path: Path }
   /**
    * The TTL of a path ended, and its action was applied. Owner, group and mode are those before it.

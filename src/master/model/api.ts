@@ -497,9 +497,9 @@ export interface FileSystemMaster {
   /**
    * Removes a mount, with all metadata and cached blocks below it. The under store is not changed.
    * @throws RockpoolError FAILED_PRECONDITION while changes are still being written to the store,
-   * or files are only in the cache
+   * files are only in the cache, or, unless it is unchecked, metadata is only at the masters
    */
-  unmount(call: Call, path: Path): Promise<string | undefined>;
+  unmount(call: Call, path: Path, isUnchecked?: boolean): Promise<void>;
   /** Replaces all options of the mount. */
   updateMount(call: Call, path: Path, options: MountOptions): Promise<void>;
   /** The Alluxio path of a location in an under store. */

@@ -295,7 +295,7 @@ function fileSystemOf(
     setAcl: attributes.setAcl.bind(attributes),
 
     mount: mounter.mount.bind(mounter),
-    unmount: (call, path) => mounter.unmount(call, path, null),
+    unmount: (call, path, isUnchecked) => mounter.unmount(call, path, null, isUnchecked),
     updateMount: mounter.updateMount.bind(mounter),
 
     scheduleAsyncPersistence: (...args) => persistAt(parts, ...args),

@@ -488,7 +488,8 @@ function mounting(ports: MasterServicePorts) {
     }),
     leaderChange(ports, methods.Unmount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
-      return { warning: await fileSystem.unmount(call, pathOf(alluxioPath)) };
+      await fileSystem.unmount(call, pathOf(alluxioPath), options?.unchecked === true);
+      return {};
     }),
     leaderChange(ports, methods.UpdateMount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);

@@ -286,7 +286,7 @@ test("Mount, Unmount and UpdateMount carry their options", async () => {
   assert.deepEqual(calls, [
     ["mount", CALL, "/a", { ...mount, ufsUri: "s3://b/p", isRemount: true }],
     ["updateMount", CALL, "/a", { isReadOnly: false, isShared: false, properties: new Map() }],
-    ["unmount", CALL, "/a"],
+    ["unmount", CALL, "/a", false],
   ]);
   const { mountPoints } = await channel.unary(fs.GetMountTable, {});
   const shown = new Map([["alluxio.underfs.s3.endpoint", "e"]]);

@@ -95,13 +95,14 @@ test("a store with such an object is evicted only when unchecked", async () => {
   assert.equal((await fileSystem.mountPoints(root)).length, 1);
 });
 
-test("an unmount warns of a key, but not of the time that a copy tool attaches", async () => {
-  const unmount = async (meta: object) => {
-    const { fileSystem } = await withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
-    return fileSystem.unmount(root, at("/b"));
-  };
-  assert.equal(await unmount({ mtime: "1700000000.5" }), undefined);
-  assert.match(`${await unmount({ mtime: "1", "x-amz-key-v2": "a2V5" })}`, /the S3 metadata of/);
+test("an unmount or remount discards a key only when unchecked, and a tool's time always", async () => {
+  const withMeta = (meta: object) => withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
+  await (await withMeta({ mtime: "1700000000.5" })).fileSystem.unmount(root, at("/b"));
+  const { fileSystem, mount } = await withMeta({ mtime: "1", "x-amz-key-v2": "a2V5" });
+  for (const change of [() => fileSystem.unmount(root, at("/b")), () => mount(true)])
+    await rejects(change(), "FAILED_PRECONDITION", /have the S3 metadata of \/b\/object/);
+  await fileSystem.unmount(root, at("/b"), true);
+  assert.equal((await fileSystem.mountPoints(root)).length, 1);
 });
 
 test("tags, locks and encodings are kept; digests, types and damaged attributes are not", async () => {

@@ -91,25 +91,26 @@ export async function checkEvictable(
 }
 
 /**
- * An unmount is an administrator's explicit wish, so only locks prevent it.
- * @returns a warning that names the metadata which it discards
+ * @param isUnchecked whether metadata may be discarded. Locks on files still prevent it.
  * @throws RockpoolError FAILED_PRECONDITION
  */
-export async function unmountWarning(
+export async function checkUnmountable(
   view: NamespaceView,
   path: Path,
   pause: () => Promise<void>,
-): Promise<string | undefined> {
-  let first: string | undefined;
-  let count = 0;
+  isUnchecked: boolean,
+): Promise<void> {
   for await (const batch of subtree({ view, pause }, path))
     for (const entry of batch) {
       const what = isStored(entry.inode) ? atStake(view, entry.inode) : null;
       if (what === "locks") throw notEvictable(view, path, entry.path);
-      if (what !== null && count++ === 0) first = `the ${what} of ${entry.path}`;
+      if (what === null || isUnchecked) continue;
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `Cannot unmount ${path}: only the masters have the ${what} of ${entry.path}`,
+        `Discard such metadata with \`rockpool fs unmount -U ${path}\`, or change the options with \`fs updateMount\``,
+      );
     }
-  const more = count > 1 ? ` and the metadata of ${count - 1} more paths` : "";
-  return first && `Discarded ${first}${more}, which only the masters had`;
 }
 
 function notEvictable(view: NamespaceView, path: Path, object: Path): RockpoolError {

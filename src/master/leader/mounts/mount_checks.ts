@@ -24,7 +24,7 @@ import { subtree } from "../../model/listing.ts";
 import { modeUnder } from "../../model/mount_table.ts";
 import { checkSuperuser } from "../../model/permissions.ts";
 import type { CallParts } from "../call_parts.ts";
-import { checkEvictable, unmountWarning } from "../durability/object_metadata.ts";
+import { checkEvictable, checkUnmountable } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
 import { isMissing } from "../store_ops/store_attempt.ts";
 import { INTENT_WAIT_MS } from "../store_ops/ufs_intents.ts";
@@ -99,25 +99,25 @@ export class Mounter {
   /**
    * @param removal the removal that unmounts, and gives up files that only the cache has. One from
    * the cluster alone is refused for files on their way to the store.
+   * @param isUnchecked whether an unmount without a removal may discard metadata
    */
   async unmount(
     call: Call,
     path: Path,
     removal: RemoveOptions | null,
-  ): Promise<string | undefined> {
+    isUnchecked = false,
+  ): Promise<void> {
     const { begin, state, pause } = this.#parts;
     await begin();
     checkSuperuser(call.principal);
     const command = { kind: "unmount", path } as const;
     // Below a read-only mount, no other removal gives a file up.
     const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
-    let warning: string | undefined;
-    if (removal === null) warning = await this.#changeKept(call, command);
+    if (removal === null) await this.#changeKept(call, command, () => this.#checkKeeps(path, isUnchecked));
     else if (removal.isAlluxioOnly && isGivenUp !== true)
       await this.#changeKept(call, command, async () => {
         await checkPersisted(state, path, pause);
         if (removal.isUnchecked !== true) await checkEvictable(state.view, path, pause);
-        return undefined;
       });
     else {
       await this.#whenSettled(path);
@@ -125,7 +125,6 @@ export class Mounter {
     }
     this.#parts.onEvent({ kind: "unmounted", path });
     this.#parts.reclaimer.wake();
-    return warning;
   }
 
   async updateMount(call: Call, path: Path, options: MountOptions): Promise<void> {
@@ -229,32 +228,25 @@ export class Mounter {
   /**
    * Removes or replaces a mount, unless that would lose a file. No file is completed between the
    * check and the change.
-   * @returns the check's warning
    */
   async #changeKept(
     call: Call,
     command: CommandOf<"mount" | "unmount">,
-    check = () => this.#checkKeeps(command.path),
-  ): Promise<string | undefined> {
+    check = () => this.#checkKeeps(command.path, false),
+  ): Promise<void> {
     const { path } = command;
     await this.#whenSettled(path);
-    let message: string | undefined;
     await this.#parts.proposer.hold([path], async () => {
-      message = await check();
+      await check();
       await this.#parts.change(call, command);
     });
-    if (message !== undefined) this.#parts.onEvent({ kind: "metadataDiscarded", path, message });
-    return message;
   }
 
-  /**
-   * @returns a warning about metadata that only the masters have
-   * @throws RockpoolError FAILED_PRECONDITION for a locked file, or one that only the cluster has
-   */
-  async #checkKeeps(path: Path): Promise<string | undefined> {
+  /** @throws RockpoolError FAILED_PRECONDITION for a file or metadata that only the cluster has */
+  async #checkKeeps(path: Path, isUnchecked: boolean): Promise<void> {
     const { state, pause } = this.#parts;
     const { view } = state;
-    if (path === "/" || !view.mounts().isMountPoint(path)) return undefined;
+    if (path === "/" || !view.mounts().isMountPoint(path)) return;
     for await (const batch of subtree({ view, pause }, path))
       for (const { path: file, inode } of batch)
         if (inode.kind === "file" && inode.isCompleted && inode.persistence === "NOT_PERSISTED")
@@ -263,6 +255,6 @@ export class Mounter {
             `Cannot unmount ${path}: ${file} is not persisted, and would be lost`,
             `Persist it first, with \`rockpool fs persist ${path}\`; \`rockpool fs rm -R -m ${path}\` unmounts and deletes such files`,
           );
-    return unmountWarning(view, path, pause);
+    await checkUnmountable(view, path, pause, isUnchecked);
   }
 }

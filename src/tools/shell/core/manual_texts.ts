@@ -75,7 +75,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fs unmount": {
     description: [
-      "Removes the metadata and cached blocks below the mount point; the under store is not changed. The command waits for pending changes to the store. It is refused while a file is only in the cache (write type MUST_CACHE): persist such files first, or delete them with fs rm -R -m.",
+      "Removes the metadata and cached blocks below the mount point; the under store is not changed. The command waits for pending changes to the store. It is refused while a file is only in the cache (write type MUST_CACHE): persist such files first, or delete them with fs rm -R -m. Without -U, it is also refused while only the masters have metadata of a file, such as extended attributes.",
     ],
     examples: [["fs unmount /s3", "the bucket is not changed"]],
     seeAlso: ["fs mount", "fs persist"],

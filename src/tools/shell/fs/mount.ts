@@ -134,15 +134,14 @@ const mount: Command = {
 };
 
 const unmount: Command = {
-  usage: "<alluxioPath>",
+  usage: "[-U] <alluxioPath>",
   summary: "Unmounts an Alluxio path; the under store stays as it is.",
-  flags: [],
+  flags: [{ names: ["U"], help: "discard metadata that only the masters have" }],
   argumentsMin: 1,
   argumentsMax: 1,
   async run(session, given) {
     const { files, path } = await session.open(given.positional[0] ?? "");
-    const onWarning = (text: string) => session.console.err(`Warning: ${visible(text)}\n`);
-    await files.unmount(path, { onWarning, signal: session.console.signal });
+    await files.unmount(path, { isUnchecked: given.has("U"), signal: session.console.signal });
     await sayNames(session.console, `Unmounted ${path}`);
     return EXIT_OK;
   },

@@ -119,7 +119,7 @@ async function remount(files: FileSystem, path: string): Promise<void> {
   const { ufsUri = "" } = (await files.getMountTable()).find((mount) => mount.path === path) ?? {};
   await files.updateMount(path);
   await files.mount(path, ufsUri, { isRemount: true });
-  await files.unmount(path);
+  await files.unmount(path, { isUnchecked: true });
   await files.mount(path, ufsUri);
 }
 
