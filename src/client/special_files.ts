@@ -8,7 +8,9 @@ import type { FileStatus } from "./file_status.ts";
 import type { FileSystem } from "./file_system.ts";
 
 export async function lacksContent(files: FileSystem, status: FileStatus): Promise<boolean> {
-  if (status.type === "file" || status.isDirectory || status.lengthBytes > 0) return false;
+  if (status.type === "file" || status.isDirectory) return false;
+  // A link that leads to no file has the length of its text.
+  if (status.lengthBytes > (status.linkTarget?.length ?? 0)) return false;
   const opened = files.getStatus(status.path, { accessBits: 4 });
   return (await opened.catch(ignoring("FAILED_PRECONDITION", "NOT_FOUND"))) === null;
 }

@@ -149,7 +149,7 @@ class LinkWorkload {
         this.#names.get(path)?.target,
       );
       const file = this.#followed(path);
-      assert.equal(lengthBytes, file?.text.length ?? 0, `length of ${path}`);
+      assert.equal(lengthBytes, file?.text.length ?? linkTarget?.length, `length of ${path}`);
       if (file === undefined) await assert.rejects(this.#files.readFile(path), /symbolic link/);
       else
         assert.equal(

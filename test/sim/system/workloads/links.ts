@@ -66,9 +66,9 @@ class SymbolicLinks {
   async follow(): Promise<void> {
     if (this.#targets.size === 0) await this.make();
     const reader = await this.#reader;
-    for (const { path, lengthBytes } of await list(reader, DIRECTORY, "ONCE")) {
+    for (const { path, lengthBytes, linkTarget } of await list(reader, DIRECTORY, "ONCE")) {
       const file = this.#tree.names.get(LINKS.reduce((at) => this.#targets.get(at) ?? at, path));
-      assert.equal(lengthBytes, bytesOf(file?.content ?? "").length);
+      assert.equal(lengthBytes, (file === undefined ? linkTarget : bytesOf(file.content))?.length);
       if (file === undefined) assert.notEqual(await outcomeOf(reader.readFile(path)), "ok");
       else assert.equal(contentOf(await reader.readFile(path)), file.content);
     }
