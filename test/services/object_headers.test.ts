@@ -266,6 +266,29 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       }
     });
 
+    test("tags that others set in the bucket show, also those of an upload", async () => {
+      const object = { Bucket, Key: "scanned" };
+      await through.putObject({ ...object, Body: "x", Tagging: "scan=pending" });
+      await stored(object.Key);
+      const Tagging = { TagSet: [{ Key: "scan", Value: "infected" }] };
+      await minio.client.putObjectTagging({ ...object, Tagging });
+      assert.deepEqual(await tagsOf(through, object), ["scan=infected"]);
+      await minio.client.deleteObjectTagging(object);
+      assert.deepEqual(await tagsOf(through, object), []);
+    });
+
+    test("headers that others replace show after a sync, although the ETag stays", async () => {
+      const object = { Bucket, Key: "retyped" };
+      const typeOf = async () => (await through.headObject(object)).ContentType;
+      await minio.client.putObject({ ...object, Body: "x", ContentType: "a/old" });
+      assert.equal(await typeOf(), "a/old");
+      await cluster.until("the object has a later time, and shows its new type", async () => {
+        await minio.client.putObject({ ...object, Body: "x", ContentType: "a/new" });
+        await files.getStatus("/cached/retyped", { loadMetadata: "ALWAYS" });
+        return (await typeOf()) === "a/new";
+      });
+    });
+
     test("copies of cached objects do not wait for a silent bucket, and new tags do", async (t) => {
       const [model, queued] = [
         { Bucket, Key: "silent/model" },
@@ -289,17 +312,6 @@ for (const writeType of ["CACHE_THROUGH", "ASYNC_THROUGH"] as const)
       resume();
       await tagged;
       assert.deepEqual(await tagsOf(minio.client, queued), ["e=f"]);
-    });
-
-    test("tags that others set in the bucket show, also those of an upload", async () => {
-      const object = { Bucket, Key: "scanned" };
-      await through.putObject({ ...object, Body: "x", Tagging: "scan=pending" });
-      await stored(object.Key);
-      const Tagging = { TagSet: [{ Key: "scan", Value: "infected" }] };
-      await minio.client.putObjectTagging({ ...object, Tagging });
-      assert.deepEqual(await tagsOf(through, object), ["scan=infected"]);
-      await minio.client.deleteObjectTagging(object);
-      assert.deepEqual(await tagsOf(through, object), []);
     });
 
     // Not among the seeded calls, since MinIO's copies drop it.
