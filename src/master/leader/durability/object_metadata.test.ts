@@ -96,7 +96,8 @@ test("a store with such an object is evicted only when unchecked", async () => {
 });
 
 test("an unmount or remount discards a key only when unchecked, and a tool's time always", async () => {
-  const withMeta = (meta: object) => withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
+  const withMeta = (meta: object) =>
+    withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
   await (await withMeta({ mtime: "1700000000.5" })).fileSystem.unmount(root, at("/b"));
   const { fileSystem, mount } = await withMeta({ mtime: "1", "x-amz-key-v2": "a2V5" });
   for (const change of [() => fileSystem.unmount(root, at("/b")), () => mount(true)])

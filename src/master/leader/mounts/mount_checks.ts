@@ -113,7 +113,8 @@ export class Mounter {
     const command = { kind: "unmount", path } as const;
     // Below a read-only mount, no other removal gives a file up.
     const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
-    if (removal === null) await this.#changeKept(call, command, () => this.#checkKeeps(path, isUnchecked));
+    if (removal === null)
+      await this.#changeKept(call, command, () => this.#checkKeeps(path, isUnchecked));
     else if (removal.isAlluxioOnly && isGivenUp !== true)
       await this.#changeKept(call, command, async () => {
         await checkPersisted(state, path, pause);
