@@ -57,16 +57,20 @@ function changedBy(view: NamespaceView, command: Command): (Path | null | undefi
   switch (command.kind) {
     case "remove":
     case "removeUnchecked":
+      return [command.path];
     case "createFile":
     case "replaceFile":
-      return [command.path];
+      return command.isOverwrite ? [command.path] : [];
     case "rename":
     case "renameToPersist":
       return [command.path, command.dstPath];
     case "openFile":
-      return command.placement === "staged" ? [] : [command.file.path];
-    case "publishFile":
-      return [command.place?.path ?? openFileOf(view, command.fileId)?.path];
+      return command.file.isOverwrite && command.placement !== "staged" ? [command.file.path] : [];
+    case "publishFile": {
+      if (command.place !== null) return command.place.isOverwrite ? [command.place.path] : [];
+      const open = openFileOf(view, command.fileId);
+      return open?.lease.placement === "named" ? [] : [open?.path];
+    }
     case "finishFile":
       return [command.place?.path];
     case "beginEdit":

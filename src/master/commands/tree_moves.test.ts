@@ -53,10 +53,10 @@ test("nothing is created in a tree during its check, which includes earlier chan
     assert.ok((path as Path).split("/").length - 1 <= PATH_DEPTH_MAX, path);
 });
 
-test("entries of an under store that are too deep are skipped", async () => {
+test("entries of an under store that are too deep fail the listing", async () => {
   const { put, fileSystem, ...fixture } = createMaster();
   const folder = levels("d", PATH_DEPTH_MAX - 1).slice(1);
   put(`${folder}/e/too deep`);
   assert.deepEqual(await list({ fileSystem, ...fixture }, `/${folder}`), [`/${folder}/e`]);
-  assert.deepEqual(await list({ fileSystem, ...fixture }, `/${folder}/e`), []);
+  await assert.rejects(list({ fileSystem, ...fixture }, `/${folder}/e`), /"too deep"/);
 });

@@ -404,7 +404,7 @@ test("ListStatus cuts batches to the limit and keeps their order", async () => {
   const loadOnly = { path: "/", options: { loadMetadataOnly: true } };
   for await (const _ of fake.channel.serverStream(fs.ListStatus, loadOnly)) messages++;
   assert.equal(messages, 0);
-  const unshown = { isRecursive: false, isShown: false };
+  const unshown = { isRecursive: false, isShown: false, isStrict: false };
   assert.deepEqual(fake.calls.at(-1)?.[3], { ...unshown, loadMetadata: "once" });
   const forced = { ...loadOnly.options, commonOptions: { syncIntervalMs: 0 } };
   for await (const _ of fake.channel.serverStream(fs.ListStatus, { path: "/", options: forced }));
