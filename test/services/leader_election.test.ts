@@ -248,7 +248,7 @@ describe("election on one ZooKeeper server", { skip }, () => {
     await resigned;
     await until("the next one is chosen", () => b.leads);
     assert.deepEqual(a.told, ["chosen", "deposed: it resigned", "chosen", "deposed: it resigned"]);
-    await until("it stands", () => c.seen.length === 3);
+    await until("it stands", () => c.seen[2] === "a:1");
     assert.deepEqual(c.seen, ["b:1 chosen", "c:1 self", "a:1"]);
     assert.equal((await readMasters(keeper, { leaderPath, electionPath })).leader, null);
     await c.election.resign(); // who was not chosen is no less behind
