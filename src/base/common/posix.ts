@@ -59,6 +59,12 @@ export type NewAttributes = Omit<PosixAttributes, "atime" | "mtime"> & {
   readonly mtime?: Instant | undefined;
 };
 
+/** The bits that would run a changed program with the rights of its owner or group. */
+export function privilegesOf(mode: number): number {
+  const isGroupExecutable = (mode & 0o010) !== 0;
+  return isGroupExecutable ? SETUID | SETGID : SETUID;
+}
+
 export function instantOf(ms: number): Instant {
   const seconds = Math.floor(ms / 1000);
   return { seconds, nanoseconds: Math.round((ms - seconds * 1000) * 1e6) };

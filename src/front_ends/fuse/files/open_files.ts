@@ -6,7 +6,7 @@
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
-import { type PosixAttributes, SETGID, SETUID } from "../../../base/common/posix.ts";
+import { type PosixAttributes, privilegesOf } from "../../../base/common/posix.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import { AS_KNOWN } from "../../../client/options.ts";
@@ -32,8 +32,6 @@ import { Upload } from "./upload.ts";
 
 /** Shorter files are worth their place in the page cache. */
 const STREAMED_BYTES_MIN = 64 * 1024 * 1024;
-
-const GROUP_EXECUTE = 0o010;
 
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
 
@@ -392,7 +390,7 @@ export class OpenFiles {
   /** The masters do that only at the commit. */
   async #clearPrivileges({ file, identity }: Handle): Promise<void> {
     const { mode, specialBits, isCompleted } = file.status;
-    const cleared = specialBits & ((mode & GROUP_EXECUTE) === 0 ? SETUID : SETUID | SETGID);
+    const cleared = specialBits & privilegesOf(mode);
     if (cleared === 0 || identity.uid === 0 || !isCompleted || file.isRemoved) return;
     const [view, { node }] = [this.#view, file];
     const askedAt = view.nodes.tick();

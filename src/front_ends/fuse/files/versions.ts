@@ -196,6 +196,8 @@ export class Versions {
 
   /** Moves the times of an empty file that was truncated. */
   async touch(base: FileStatus): Promise<Committed> {
+    // On a file that others are still creating, the time would outlast their writes.
+    if (!base.isCompleted) return { status: base, isMerged: false };
     const status = await this.#set({ atime: "now", mtime: "now" });
     return { status, isMerged: !isSameVersion(status, base) };
   }

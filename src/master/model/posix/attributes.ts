@@ -14,15 +14,13 @@ import {
   instantOf,
   type PosixAttributes,
   type PosixFacts,
-  SETGID,
-  SETUID,
+  privilegesOf,
 } from "../../../base/common/posix.ts";
 import type { Inode } from "../inode.ts";
 import type { InodeExtras } from "../inode_extras.ts";
 
 export const LINK_XATTR = "rockpool.link";
 export const TIMES_XATTR = "rockpool.times";
-const GROUP_EXECUTE = 0o010;
 
 /** An undefined value removes a field. */
 export function withExtras<T extends Inode>(inode: T, changes: InodeExtras): T {
@@ -45,11 +43,9 @@ export function withSpecialBits<T extends Inode>(inode: T, bits: number): T {
     : withExtras(inode, { specialBits: bits || undefined });
 }
 
-/** Clears the bits that would run a changed program with the rights of its owner or group. */
 export function withoutPrivileges<T extends Inode>(inode: T): T {
   if (inode.kind === "directory") return inode;
-  const cleared = (inode.mode & GROUP_EXECUTE) === 0 ? SETUID : SETUID | SETGID;
-  return withSpecialBits(inode, specialBitsOf(inode) & ~cleared);
+  return withSpecialBits(inode, specialBitsOf(inode) & ~privilegesOf(inode.mode));
 }
 
 /** Null unless it is a symbolic link. */
