@@ -250,7 +250,9 @@ export class SimClient {
     operationId: { readonly high: bigint; readonly low: bigint },
   ): Promise<Value> {
     const { fileSystem } = master.namespace;
-    const call = { principal: ROOT, operationId };
+    // As from a program of its own, since one that opens a path twice is refused.
+    const peer = `${operationId.high}:${operationId.low}`;
+    const call = { principal: ROOT, operationId, peer };
     const path = parsePath(operation.path);
     const nothing: Value = { id: null, seen: [] };
     switch (operation.kind) {
