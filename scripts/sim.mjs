@@ -19,6 +19,7 @@ const PROCESSES = 2;
 const PLANTED_SEEDS_MAX = 2000;
 /** Events that the product must have reported within them. */
 const EVENTS_COVERED = [
+  "batchRestored",
   "checkpointFetched",
   "checkpointInstalled",
   "checkpointMade",
@@ -28,7 +29,6 @@ const EVENTS_COVERED = [
   "repaired",
   "stalled",
   "steppingAside",
-  "tornTailDropped",
   "trimmed",
   "writableAgain",
 ];

@@ -23,7 +23,7 @@ import {
 } from "./record.ts";
 import { readWholeBatch } from "./segment_file.ts";
 import { type SegmentBytes, WindowBuffer } from "./segment_window.ts";
-import type { RecoveryOptions } from "./wal_recovery.ts";
+import type { WalOptions } from "./wal_options.ts";
 import { findSegments, withSegment } from "./wal_scan.ts";
 
 const CRC_AT = 128;
@@ -97,7 +97,7 @@ function hasBatchAt(segment: SegmentBytes, at: number, incarnation: bigint, crc3
  * Writes the newest batch again from its copy, if it is torn or damaged and has no descriptor.
  * Called before the log is read.
  */
-export async function restoreNewestBatch(options: RecoveryOptions): Promise<void> {
+export async function restoreNewestBatch(options: WalOptions): Promise<void> {
   const { fileSystem, folder, owner, crc32c } = options;
   const walk = { fileSystem, folder, owner, crc32c, window: new WindowBuffer() };
   const newest = findSegments(walk).findLast(({ kind }) => kind !== "unused");
@@ -115,4 +115,5 @@ export async function restoreNewestBatch(options: RecoveryOptions): Promise<void
   } finally {
     file.close();
   }
+  options.onEvent({ kind: "batchRestored", path: newest.path, offsetBytes: copy.offsetBytes });
 }

@@ -196,6 +196,7 @@ test("an acknowledged batch that is damaged right after a power cut is restored 
       const again = await open(disk, { canRepair: true });
       const isCopied = sizeBytes <= 3796;
       assert.deepEqual(all(again.wal), shown(isCopied ? entries : [entry(1)]));
+      assert.equal(again.events[0]?.kind, isCopied ? "batchRestored" : "damageFound");
       assert.deepEqual(again.wal.promised(), isCopied ? null : { index: 2, term: 1 });
       await again.wal.close();
     }

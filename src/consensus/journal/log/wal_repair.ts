@@ -37,6 +37,8 @@ export type RecoveryEvent =
       readonly lastTerm: Term;
       readonly reason: string;
     }
+  /** The newest batch was torn or damaged, and has been written again from its copy. */
+  | { readonly kind: "batchRestored"; readonly path: string; readonly offsetBytes: number }
   | { readonly kind: "damagedSetAside"; readonly path: string; readonly movedTo: string }
   /** The state was ahead of the log, which now begins after it. */
   | { readonly kind: "logBeginsAtState"; readonly index: LogIndex; readonly term: Term };
