@@ -26,7 +26,7 @@ export async function* listStatus(
   wanted: ListOptions & Synced,
   signal: Signal,
 ): AsyncGenerator<FileStatus> {
-  const { isRecursive = false, isStrict, loadMetadata = "ONCE", startAfter } = wanted;
+  const { isRecursive = false, isStrict = true, loadMetadata = "ONCE", startAfter } = wanted;
   const options = {
     recursive: isRecursive,
     isStrict,
@@ -77,7 +77,7 @@ export function listPages(
 ): AsyncGenerator<readonly FileStatus[]> {
   const options = {
     loadMetadataType: LoadMetadataPType[loadMetadata],
-    isStrict: paging.isStrict,
+    isStrict: paging.isStrict ?? true,
     commonOptions: { syncIntervalMs: paging.syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
   };

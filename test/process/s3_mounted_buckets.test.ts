@@ -137,7 +137,7 @@ test("a directory of the bucket's name comes first", async () => {
 test("a link of s3fs reads as its target, also if it was listed as a file", async () => {
   const notes = { "x-amz-meta-mode": `${0o120777}` };
   store.put("a/one/s3fs/june.csv", "apple,3");
-  const link = { bytes: Buffer.from("june.csv"), maker: undefined, notes };
+  const link = { bytes: Buffer.from("june.csv"), maker: undefined, notes, modifiedMs: 1000 };
   for (const name of ["looked", "listed"]) store.objects.set(`a/one/s3fs/${name}`, link);
   store.objects.set("a/one/s3fs/uploaded", { ...link, maker: "rockpool" });
   const cat = (name: string) => cluster.cli("fs", "cat", `/one/s3fs/${name}`);
@@ -147,6 +147,10 @@ test("a link of s3fs reads as its target, also if it was listed as a file", asyn
   await cluster.cli("fs", "ls", "-f", "/one/s3fs");
   assert.equal((await cat("listed")).stdout, "apple,3");
   assert.equal((await cat("uploaded")).stdout, "june.csv");
+  store.put("a/one/s3fs/july.csv", "pear,4");
+  store.objects.set("a/one/s3fs/looked", { ...link, bytes: Buffer.from("july.csv") });
+  assert.equal((await cluster.cli("fs", "ls", "-f", "/one/s3fs")).exit, 0);
+  assert.doesNotMatch((await cat("looked")).stdout, /apple|\.csv/);
 });
 
 test("an archived object is reported as such", async () => {

@@ -88,8 +88,6 @@ export function withoutHeaders(headers: ObjectHeaders, isDropped: (name: string)
   return new Map([...headers].filter(([name]) => !isDropped(name)));
 }
 
-export const isEncryptionHeader = (name: string) => name.startsWith(ENCRYPTION);
-
 /** False for a header that is known to describe the old bytes. */
 export function survivesChange(name: string, value: unknown, change: ContentChange): boolean {
   if (change.isRewrite === true && name === "content-encoding")

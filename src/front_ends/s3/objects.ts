@@ -47,7 +47,7 @@ import {
   removeImplied,
   removeUnseen,
 } from "./publish.ts";
-import { exactAttributes } from "./stored_headers.ts";
+import { keptAttributes } from "./stored_headers.ts";
 
 /** Age from which a complete file with a hidden name is a leftover. Upgraded buckets have some. */
 const LEFT_AFTER_MS = 3_600_000;
@@ -422,7 +422,7 @@ export class Objects {
     const look = async () => (await this.get(bucket, key)).status;
     await this.#change(look, async (status) => {
       const { etag } = objectOf(key, status);
-      const attributes = await exactAttributes(this.files, status);
+      const attributes = await keptAttributes(this.files, status);
       return encodeAttributes({ ...attributes, etag, ...(await changeOf(attributes, status)) });
     });
   }

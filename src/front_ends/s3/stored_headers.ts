@@ -81,3 +81,12 @@ export async function exactAttributes(
     tags: tagsIn(stored?.get(TAGGING)),
   };
 }
+
+/** What the masters keep of an object when some of its attributes are changed. */
+export async function keptAttributes(
+  files: FileSystem,
+  status: FileStatus,
+): Promise<ObjectAttributes> {
+  if (isDescribedByBucket(status)) return exactAttributes(files, status);
+  return decodeAttributes(status.xattr);
+}

@@ -226,6 +226,7 @@ export class Uploads {
     for (const path of (await this.#objects.layout(bucket)).directories)
       for await (const status of this.#objects.files.listStatus(path, {
         startAfter: UPLOAD_PREFIX,
+        isStrict: false,
       })) {
         if (!status.name.startsWith(UPLOAD_PREFIX)) break;
         const upload = uploadOf(status);

@@ -125,7 +125,7 @@ type Circumstances = {
  *
  * Alluxio's client leaves out the bytes for which it got no first number, and begins that block
  * with later ones. Only blocks that add up to the whole file show that it has not. Such a stream
- * may also take numbers of the next file that its process opens at that path, which then has too many.
+ * may also take numbers of its process's next file at that path, which then has too many.
  */
 export function completionInUfs(
   file: FileInode,

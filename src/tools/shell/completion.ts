@@ -292,7 +292,8 @@ function paths(about: Typed): Promise<readonly string[]> {
     const { files, path } = await session.open(typed.slice(0, slash + 1));
     const begun = typed.slice(slash + 1);
     const found: string[] = [];
-    for await (const child of files.listStatus(path === "/" ? path : path.replace(/\/+$/, ""))) {
+    const directory = path === "/" ? path : path.replace(/\/+$/, "");
+    for await (const child of files.listStatus(directory, { isStrict: false })) {
       if (!child.name.startsWith(begun)) continue;
       found.push(`${typed.slice(0, slash + 1)}${child.name}${child.isDirectory ? "/" : ""}`);
       if (found.length === CANDIDATES_MAX) break;

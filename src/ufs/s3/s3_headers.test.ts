@@ -8,7 +8,10 @@ import {
   META,
   xattrOfEncoding,
 } from "../../base/common/object_headers.ts";
+import { HeaderCache } from "../../base/world/header_cache.ts";
+import type { S3Bucket } from "./s3_client.ts";
 import { FakeS3 } from "./s3_fixture.ts";
+import { S3Headers } from "./s3_headers.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 
 async function started(t: TestContext) {
@@ -59,6 +62,20 @@ test("tags are not sent to a server that would take them for the object's bytes"
   const tagging = async () => store.capabilities.headers?.setTags(version, new Map([["a", "b"]]));
   await assert.rejects(tagging, /has no tags/);
   assert.deepEqual(methods, ["GET", "HEAD"]);
+});
+
+test("the tags that are known for an outage are the last ones that were set", async () => {
+  const bucket = {
+    traits: { hasTags: true },
+    look: async () => ({ found: { ETag: "e" }, headers: { "x-amz-tagging-count": "1" } }),
+    tags: async () => new Map([["scan", "pending"]]),
+    putTags: async () => {},
+  };
+  const headers = new S3Headers(bucket as unknown as S3Bucket, new HeaderCache());
+  const version = { path: "/f", fingerprint: "e", modifiedMs: 0 };
+  await headers.fetch(version, true);
+  await headers.setTags(version, new Map([["scan", "infected"]]));
+  assert.equal(headers.known(version)?.get("x-amz-tagging"), "scan=infected");
 });
 
 test("a rename looks for a KMS key only where an ETag is not known to be a digest", async (t) => {

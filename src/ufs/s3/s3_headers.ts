@@ -65,18 +65,22 @@ export class S3Headers implements Headers {
     return headers;
   }
 
-  async setTags({ path, fingerprint }: ObjectVersion, tags: ObjectHeaders): Promise<void> {
-    const key = keyOf(path);
+  async setTags(version: ObjectVersion, tags: ObjectHeaders): Promise<void> {
+    const key = keyOf(version.path);
     if (!this.#bucket.traits.hasTags) return;
     // A server without tags might take the request for an upload.
     const hasTags = (await this.#bucket.tags(key)) !== null;
-    if ((await this.#head(key, fingerprint)) === null) return;
-    if (hasTags) return this.#bucket.putTags(key, tags);
-    throw new RockpoolError(
-      "FAILED_PRECONDITION",
-      `Cannot tag ${this.#bucket.uri}/${key}: the store has no tags, or does not show them`,
-      "Allow the mount's credentials s3:GetObjectTagging and s3:PutObjectTagging",
-    );
+    const seen = await this.#head(key, version.fingerprint);
+    if (seen === null) return;
+    if (!hasTags)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `Cannot tag ${this.#bucket.uri}/${key}: the store has no tags, or does not show them`,
+        "Allow the mount's credentials s3:GetObjectTagging and s3:PutObjectTagging",
+      );
+    await this.#bucket.putTags(key, tags);
+    const tagged = new Map(seen).set(TAGGING, taggingOf(tags)).set(TAG_COUNT, `${tags.size}`);
+    this.#remember(version, tagged);
   }
 
   /** The headers with which an object is to be written. */

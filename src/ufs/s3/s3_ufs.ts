@@ -585,7 +585,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "It may have been removed there",
       );
     }
-    if (object.isLink === true) throw isNoFile(`${this.#bucket.uri}/${key}`);
     if (object.isRecoded === true)
       throw new RockpoolError(
         "FAILED_PRECONDITION",
@@ -597,7 +596,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
       fingerprint: object.etag,
       formerFingerprints: object.formerEtags,
       lastModifiedMs: object.lastModifiedMs,
-      open: (first, end) => this.#bucket.get(key, { first, last: end - 1 }, object.etag),
+      open: async (first, end) => {
+        // Not before, since a sync opens a file only to learn its version.
+        if (object.isLink === true) throw isNoFile(`${this.#bucket.uri}/${key}`);
+        return this.#bucket.get(key, { first, last: end - 1 }, object.etag);
+      },
       errorOf: (error) => this.#bucket.readError(key, error),
     });
   }

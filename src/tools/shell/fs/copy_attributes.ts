@@ -18,7 +18,7 @@ export function fillingMode({ mode }: Entry): number {
   return mode | OWNER_BITS;
 }
 
-/** The mode bits that a new copy may have: it gives others no more than its source and the umask do. */
+/** The mode bits that a new copy may have. Others get no more than source and umask give. */
 export function modeLimitOf(source: Entry | null): number {
   const mode = source === null || source.isStream ? 0o777 : source.mode;
   return (mode & 0o077 & ~process.umask()) | OWNER_BITS;
