@@ -147,7 +147,7 @@ export class MountedFiles {
         "mount",
         singleRow(() => ({ id, root, retries: this.#retries.save() })),
       );
-    const { accounts, spool, kernel, onEvent, commitIntervalMs = 5000 } = parts;
+    const { accounts, spool, onEvent, commitIntervalMs = 5000 } = parts;
     const cluster: Cluster = new Cluster(
       parts.clients,
       parts.ownUser,
@@ -160,6 +160,7 @@ export class MountedFiles {
       recorder,
     );
     const nodes = new Nodes(root, recorder);
+    const kernel = nodes.watching(parts.kernel);
     const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
     this.#view = view;
     this.#streams = parts.streams === true;

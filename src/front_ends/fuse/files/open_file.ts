@@ -308,15 +308,15 @@ export class OpenFile implements OpenVersion {
 
   /** A read has moved on to a version that the kernel would cut, or fill up, to its old length. */
   #isMisread(endBytes: number): boolean {
-    const [ownBytes, { kernelBytes }] = [this.lengthBytes, this.node];
-    if (ownBytes === kernelBytes || endBytes < Math.min(ownBytes, kernelBytes)) return false;
-    return this.#overtaking !== "" && this.#overtaking === versionOf(this.status);
+    if (this.#overtaking === "" || this.#overtaking !== versionOf(this.status)) return false;
+    const [ownBytes, { toldBytes }] = [this.lengthBytes, this.node.kernelLength];
+    return ownBytes !== toldBytes && endBytes >= Math.min(ownBytes, toldBytes);
   }
 
   /** Raises the kernel's length, which takes the last byte. */
   async showGrowth(identity: Identity): Promise<void> {
     const { node, lengthBytes } = this;
-    if (lengthBytes === 0 || lengthBytes <= node.kernelBytes) return;
+    if (!node.kernelLength.mayBeBelow(lengthBytes)) return;
     const { kernel } = this.#parts;
     // The last page has zeros behind the old end.
     node.pagesVersion = "";
@@ -325,7 +325,7 @@ export class OpenFile implements OpenVersion {
     const last = copyAndRelease(await this.#read(reader, lengthBytes - 1, 1));
     if (last.length === 0) return;
     await kernel.extend(node.id, lengthBytes - 1, last);
-    node.kernelBytes = lengthBytes;
+    node.kernelLength.raise(lengthBytes);
   }
 
   #read(

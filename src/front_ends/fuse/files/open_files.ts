@@ -182,8 +182,12 @@ export class OpenFiles {
    * notification lowers it, but the lookup of a repeated open does.
    */
   async #showLength({ identity, mayBeRetry }: Actor, file: OpenFile): Promise<void> {
-    const mayBeShorter = !(file.lengthBytes >= file.node.kernelBytes);
-    if (mayBeShorter && !mayBeRetry) throw new FuseError("ESTALE");
+    const { kernelLength } = file.node;
+    if (mayBeRetry) kernelLength.endProbe();
+    else if (kernelLength.mayBeAbove(file.lengthBytes)) {
+      kernelLength.beginProbe();
+      throw new FuseError("ESTALE");
+    }
     await file.showGrowth(identity);
   }
 
@@ -270,9 +274,9 @@ export class OpenFiles {
     const { node } = file;
     const { reads, truncates } = mode;
     const writes = mode.writes || created !== null;
-    if (truncates) node.kernelBytes = 0;
-    // It has shrunk again, or was opened without a name. Pages would be filled up with zeros.
-    const isShorter = reads && created === null && file.lengthBytes < node.kernelBytes;
+    if (truncates) node.kernelLength.set(0);
+    // The lookup has not helped, as for an open without a name. Pages would be filled with zeros.
+    const isShorter = reads && created === null && node.kernelLength.mayBeAbove(file.lengthBytes);
     const change = truncates || created !== null ? "opened" : "none";
     const client = await file.clientOf(identity);
     const handle: Handle = {
@@ -360,6 +364,7 @@ export class OpenFiles {
     const handle = this.get(number);
     const { file } = handle;
     if (hasLostWrites(handle)) reportFailure(handle);
+    file.node.kernelLength.allow(file.lengthBytes);
     file.node.hasPages ||= isPaged === true;
     this.#footers.noteRead(file, file.lengthBytes - offsetBytes);
     return file.read(handle, offsetBytes, lengthBytes, isPaged);
@@ -376,9 +381,13 @@ export class OpenFiles {
     else
       for (const one of this.#handlesOf(file.node))
         if (one.reads && one.writes && one.change !== "written") this.#setChange(one, "mapped");
-    file.node.kernelBytes = Math.max(file.node.kernelBytes, offsetBytes + data.length);
+    file.node.kernelLength.raise(offsetBytes + data.length);
     await file
       .write(writer, offsetBytes, data, isAppended && !isMapped, unique)
+      .catch((error: unknown) => {
+        file.node.kernelLength.allow(0); // the kernel has not raised it
+        throw error;
+      })
       .finally(() => reportFailure(writer));
     await this.#clearPrivileges(writer);
     if (!writer.isDirect || request.isPaged) return;
@@ -426,6 +435,7 @@ export class OpenFiles {
       this.#setChange(handle, "written");
       await handle.file.truncate(handle, lengthBytes);
       if (given === null) await this.#commit(handle);
+      node.kernelLength.set(lengthBytes);
     } finally {
       if (given === null) {
         node.pagesVersion = ""; // the kernel has not seen this open
@@ -444,7 +454,7 @@ export class OpenFiles {
       throw new FuseError("EOPNOTSUPP");
     this.#setChange(handle, "written");
     await handle.file.allocate(handle, endBytes).finally(() => reportFailure(handle));
-    handle.file.node.kernelBytes = Math.max(handle.file.node.kernelBytes, endBytes);
+    handle.file.node.kernelLength.raise(endBytes);
   }
 
   /**

@@ -11,6 +11,7 @@ import { invariant } from "../../../base/common/invariant.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../base/common/path.ts";
 import type { FileType, Instant, NewAttributes } from "../../../base/common/posix.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
+import type { KernelCache } from "../kernel/device.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { ROOT_NODE } from "../kernel/protocol.ts";
 import {
@@ -20,6 +21,7 @@ import {
   type SavedTable,
   sourceOf,
 } from "../recovery/rows.ts";
+import { KernelLength } from "./kernel_length.ts";
 
 /** Directories that were imported from Alluxio have ids that files have as containers. */
 const FILE_INODES_MIN = 2 ** 52;
@@ -94,8 +96,7 @@ export class Node {
   /** The versions whose pages and whose length the kernel may have. */
   pagesVersion = "";
   lengthVersion = "";
-  /** The length that the kernel has; NaN if only the previous process knew it. */
-  kernelBytes = Number.NaN;
+  readonly kernelLength = new KernelLength();
   /** Whether the kernel has read pages of that version into its cache. */
   hasPages = false;
 
@@ -176,6 +177,7 @@ export class Nodes {
         anchor,
         isUnlinked,
       });
+      for (const lengthBytes of [0, Infinity]) node.kernelLength.allow(lengthBytes);
       if (row.names.length > 1) node.aliasedUntilMs = aliasedUntilMs;
       this.#byId.set(id, node);
       this.#byNodeId.set(node.nodeId, node);
@@ -211,6 +213,24 @@ export class Nodes {
     const node = this.#byId.get(id);
     if (node === undefined) throw new FuseError("ESTALE");
     return node;
+  }
+
+  /** The same kernel, whose notifications the nodes hear of. */
+  watching(kernel: KernelCache): KernelCache {
+    const note = (id: number) => this.#byId.get(id)?.kernelLength.noteNotified();
+    const noting = (id: number, sent: Promise<void>) => {
+      note(id);
+      return sent.then(() => note(id));
+    };
+    return {
+      isAwaited: (unique) => kernel.isAwaited?.(unique) ?? true,
+      dropAttributes: (id) => {
+        note(id);
+        kernel.dropAttributes(id);
+      },
+      dropPages: (id) => noting(id, kernel.dropPages(id)),
+      extend: (id, ...stored) => noting(id, kernel.extend(id, ...stored)),
+    };
   }
 
   pathOf(id: number): Path | undefined {

@@ -367,10 +367,11 @@ export class View {
     const content = open?.status ?? known.status;
     const modified = open?.modified ?? null;
     node.lengthVersion = versionOf(content);
-    node.kernelBytes = linkTarget?.length ?? (open ?? content).lengthBytes;
+    const lengthBytes = linkTarget?.length ?? (open ?? content).lengthBytes;
+    node.kernelLength.tell(lengthBytes);
     const attributes: Attributes = {
       inode: node.inode,
-      sizeBytes: type === "directory" ? 4096 : node.kernelBytes,
+      sizeBytes: type === "directory" ? 4096 : lengthBytes,
       accessed: deferred?.atime ?? content.atime,
       modified: deferred?.mtime ?? modified ?? content.mtime,
       changed: later(content.ctime, open?.changed ?? content.ctime),
