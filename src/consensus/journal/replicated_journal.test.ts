@@ -132,6 +132,13 @@ test("ReplicatedJournal applies known committed entries after a restart, without
 
 test("a leader serves only after its opening command is applied, also with a member down", async () => {
   const cluster = await Cluster.make(3);
+  await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
+  await until("all are founders", () =>
+    cluster.nodes.every(({ events }) => events.some(({ kind }) => kind === "identitySettled"))
+      ? true
+      : undefined,
+  );
+  for (const node of cluster.nodes) await cluster.kill(node);
   const wordsAtGain: string[][] = [];
   for (const node of cluster.nodes.slice(1)) {
     const opening = { payload: encoder.encode("opening"), onApplied: () => {} };

@@ -42,7 +42,7 @@ test("Founding: all fresh masters found a cluster, and a quorum of them does not
   ]);
   assert.deepEqual(all.decision, { standing: "founder" });
   const founder = greeting("b:1", { standing: "founder", memberAsOf: 0 });
-  assert.deepEqual(decisionAfter([[founder, "same"]]).decision, { standing: "founder" });
+  assert.equal(decisionAfter([[founder, "same"]]).decision, null, "it has to know each one itself");
 });
 
 test("Founding: one master with history outweighs all fresh ones", () => {

@@ -11,7 +11,7 @@
  *   and has not voted since (it is undecided), so it is one of the founders.
  * - If all configured masters have sent greetings and none has history, they are the founders. A
  *   quorum is not enough: the silent one may have the files of a cluster that grows, or whose other
- *   disks were lost. A founder has heard them all, so its word counts for the others.
+ *   disks were lost.
  * @module
  */
 import type { Answer, Greeting } from "../api/peer_transport.ts";
@@ -72,8 +72,10 @@ export class Founding {
     if (peer.standing === "founder") {
       if (knownAs === null) return;
       // That founder knew this address with another journal, which may have voted elsewhere.
-      if (knownAs === "other") this.#decision = { standing: "joiner", groupId };
-      else if (knownAs === "same") this.#decision = { standing: "founder" };
+      if (knownAs === "other") {
+        this.#decision = { standing: "joiner", groupId };
+        return;
+      }
     }
     this.#count(peer.address);
   }

@@ -244,9 +244,10 @@ test("masters of one cluster start one after the other, and form it", async () =
   await cluster.start(first);
   assert.ok(eventOf(first, "undecided"));
   await cluster.start(second);
-  await cluster.propose("by two");
+  await until("it waits for the third", () => eventOf(second, "waitsForMasters"));
+  assert.equal(eventOf(first, "identitySettled") ?? eventOf(second, "identitySettled"), undefined);
   await cluster.start(third);
-  await cluster.settled(["by two"]);
+  await cluster.settled([await word(cluster, "by three")]);
   await untilVoters(
     cluster.nodes,
     cluster.nodes.map(({ address }) => address),

@@ -42,7 +42,8 @@ export type NewcomerOptions = {
 export class Newcomer {
   readonly #founding: Founding;
   readonly #transport: PeerTransport;
-  #reminder: Timer;
+  readonly #options: NewcomerOptions;
+  #reminder: Timer | null = null;
 
   constructor(options: NewcomerOptions) {
     const { identity, addresses, pins, createTransport, onEvent } = options;
@@ -57,19 +58,8 @@ export class Newcomer {
     const lists = new AddressLists(identity.groupId, addresses, onEvent);
     const founding = new Founding(gate.greeting(null), addresses);
     this.#founding = founding;
+    this.#options = options;
     let isTold = false;
-    const remind = () => {
-      if (founding.decision !== null) return;
-      const missing = founding.missing.join();
-      onEvent({
-        ...{ kind: "waitsForMasters", missing },
-        message: `No new cluster is founded until ${missing} answers, which may have the files of an earlier one`,
-        remedy:
-          "Start that master. To begin without it, take it out of alluxio.master.embedded.journal.addresses, and format the others again",
-      });
-      this.#reminder = options.timers.after(TELL_EVERY_MS, remind);
-    };
-    this.#reminder = options.timers.after(SOON_MS, remind);
     const tell = () => {
       const { decision } = founding;
       if (decision === null || isTold) return;
@@ -118,11 +108,27 @@ export class Newcomer {
 
   /** @throws RockpoolError UNAVAILABLE when the port is taken */
   start(): Promise<void> {
-    return this.#transport.start();
+    this.#reminder = this.#options.timers.after(SOON_MS, () => this.#remind());
+    return this.#transport.start().catch((error: unknown) => {
+      this.#reminder?.cancel();
+      throw error;
+    });
+  }
+
+  #remind(): void {
+    if (this.#founding.decision !== null) return;
+    const missing = this.#founding.missing.join();
+    this.#options.onEvent({
+      ...{ kind: "waitsForMasters", missing },
+      message: `No new cluster is founded until ${missing} answers, which may have the files of an earlier one`,
+      remedy:
+        "Start that master. To begin without it, take it out of alluxio.master.embedded.journal.addresses, and format the others again",
+    });
+    this.#reminder = this.#options.timers.after(TELL_EVERY_MS, () => this.#remind());
   }
 
   close(): Promise<void> {
-    this.#reminder.cancel();
+    this.#reminder?.cancel();
     return this.#transport.close();
   }
 }
