@@ -10,6 +10,7 @@ import {
   keySpec,
   LOCATION,
   MODE,
+  oneOf,
   PORT,
   POSITIVE_DURATION,
   STRING,
@@ -117,6 +118,10 @@ export const UfsKeys = {
   s3BulkDelete: keySpec(`${S3}.bulk.delete.enabled`, BOOLEAN, "true", {
     scope: "SERVER",
     doc: "Remove up to 1000 objects in one call",
+  }),
+  s3DirectorySuffix: keySpec(`${S3}.directory.suffix`, oneOf(["/", "_$folder$"]), "/", {
+    scope: "SERVER",
+    doc: "Ends the key of the empty object that marks a directory",
   }),
   probesConditions: keySpec("rockpool.underfs.object.conditions.probe.enabled", BOOLEAN, "true", {
     scope: "SERVER",

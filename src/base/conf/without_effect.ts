@@ -249,9 +249,9 @@ export const REASONS_WITHOUT_EFFECT: readonly Rule[] = [
       "alluxio.underfs.s3.inherit.acl alluxio.underfs.s3.owner.id.to.username.mapping alluxio.underfs.s3a.inherit_acl",
   },
   {
-    why: "parts of uploads, their number and their time have fixed bounds; directories end in a slash",
+    why: "parts of uploads, their number and their time have fixed bounds",
     names:
-      "alluxio.underfs.s3.streaming.* alluxio.underfs.s3.upload.* alluxio.underfs.s3.admin.* alluxio.underfs.s3.intermediate.* alluxio.underfs.s3.request.timeout alluxio.underfs.s3.connection.ttl alluxio.underfs.s3.directory.suffix",
+      "alluxio.underfs.s3.streaming.* alluxio.underfs.s3.upload.* alluxio.underfs.s3.admin.* alluxio.underfs.s3.intermediate.* alluxio.underfs.s3.request.timeout alluxio.underfs.s3.connection.ttl",
   },
   {
     why: "lists are of version 2, and signatures of version 4",

@@ -173,6 +173,7 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
     paysRequests: get(UfsKeys.s3RequesterPays),
     listsFlat: get(UfsKeys.s3FlatListing),
     probesConditions: get(UfsKeys.probesConditions),
+    directorySuffix: get(UfsKeys.s3DirectorySuffix),
     removesInBulk: get(UfsKeys.s3BulkDelete),
     attemptsMax: (get(UfsKeys.s3MaxErrorRetry) ?? S3_RETRIES) + 1,
     socketsMax: get(UfsKeys.s3ThreadsMax),

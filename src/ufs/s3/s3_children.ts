@@ -14,8 +14,10 @@ export type Child = { readonly name: string; readonly object: S3ListedObject | n
 
 type Sized = Pick<S3ListedObject, "lengthBytes">;
 
+export const FOLDER_SUFFIX = "_$folder$";
+
 export function isEmrMarker(key: string, { lengthBytes }: Sized): boolean {
-  return lengthBytes === 0 && key.endsWith("_$folder$");
+  return lengthBytes === 0 && key.endsWith(FOLDER_SUFFIX);
 }
 
 /** One directory, whose listing may come in pages. */

@@ -53,13 +53,14 @@ import {
   type UnderFileSystem,
 } from "../under_file_system.ts";
 import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version.ts";
-import { BucketChildren, type Child, isEmrMarker } from "./s3_children.ts";
+import { BucketChildren, type Child, FOLDER_SUFFIX, isEmrMarker } from "./s3_children.ts";
 import { isUnknownCall, type ObjectBucket, REMOVED_AT_ONCE_MAX, S3Bucket } from "./s3_client.ts";
 import { S3Conditions } from "./s3_conditions.ts";
 import { readRange, S3Copier } from "./s3_copy.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { isThrottling } from "./s3_errors.ts";
+import { FolderMarkers } from "./s3_folder_markers.ts";
 import type { RawHeaders } from "./s3_header_fields.ts";
 import { S3Headers } from "./s3_headers.ts";
 import {
@@ -96,6 +97,8 @@ export type S3UfsOptions = S3Options & {
   readonly headerCache?: HeaderCache | undefined;
   /** False for gateways whose empty folders have no key, so that flat listings miss them. */
   readonly listsFlat?: boolean;
+  /** See s3_folder_markers.ts. Default: a slash. */
+  readonly directorySuffix?: "/" | typeof FOLDER_SUFFIX;
   /** Whether to probe for conditions that can replace checks. Default: false. */
   readonly probesConditions?: boolean | undefined;
 };
@@ -129,6 +132,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #conditions: S3Conditions;
   readonly #listings: LongListings;
   readonly #trees: S3TreeLister;
+  readonly #markers: FolderMarkers | null;
   readonly #uploads: UploadBudget;
   readonly #root: string;
   readonly #options: S3UfsOptions;
@@ -172,6 +176,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
     );
     this.#listings = new LongListings(this.#bucket);
     this.#trees = new S3TreeLister(this.#bucket);
+    const hasMarkers = options.directorySuffix === FOLDER_SUFFIX;
+    this.#markers = hasMarkers ? new FolderMarkers(this.#bucket) : null;
     this.#uploads = options.uploads ?? new UploadBudget();
   }
 
@@ -225,7 +231,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const found = key === this.#root ? null : await this.#bucket.lookUp?.(key, !expectsFile);
     if (found === null || found === undefined) return this.#statusByParts(key, expectsFile);
     if (typeof found === "object") return this.#statusOfObject(key, found);
-    const isDirectory = found === "noObject" ? await this.#isDirectory(key) : found === "directory";
+    const isDirectory =
+      found === "noObject"
+        ? await this.#isDirectory(key)
+        : found === "directory" || (await this.#markers?.has(key));
     return isDirectory ? this.#directoryStatus(nameOf(key)) : null;
   }
 
@@ -296,7 +305,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   /** The root is a directory even if it is empty; but the bucket must exist. */
   async #isDirectory(key: string): Promise<boolean> {
     const hasAny = await this.#hasAny(prefixOf(key), (name) => name.startsWith(TEMPORARY_PREFIX));
-    return hasAny || key === this.#root;
+    return hasAny || key === this.#root || (await this.#markers?.has(key)) === true;
   }
 
   async #hasAny(
@@ -320,16 +329,19 @@ export class S3UnderFileSystem implements UnderFileSystem {
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
     const children = new BucketChildren(prefix);
+    const withMarked = this.#markers?.listing(prefix);
     for await (const page of this.#listings.list(prefix)) {
       if ((await file)?.lengthBytes) return false;
       const { objects, prefixes, digest, startAfter: after } = page;
       const { directories, before, open, isAsListed } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
-      const piece = this.#statusesOf(children.take(objects, directories, open));
-      const hasValidator = isAsListed && after !== null && digest !== undefined;
-      await take(piece, before, hasValidator ? { after, digest } : undefined);
+      const piece = children.take(objects, directories, open);
+      const validator = isAsListed && after !== null && digest !== undefined && { after, digest };
+      // A marker can come pages after the place of its name, so no name is complete before the end.
+      if (withMarked) await take(this.#statusesOf(withMarked(piece, objects)), undefined);
+      else await take(this.#statusesOf(piece), before, validator || undefined);
     }
-    return isThere;
+    return isThere || (await this.#markers?.has(key)) === true;
   }
 
   async isListedAs(path: string, pages: readonly PageValidator[]): Promise<boolean> {
@@ -347,7 +359,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const top = prefixOf(this.#check(place.top));
     const first = prefixOf(this.#check(place.first));
     const tree: UfsTree = new Map();
-    if (this.#options.listsFlat === false) return tree;
+    if (this.#options.listsFlat === false || this.#markers !== null) return tree;
     for (const [prefix, children] of await this.#trees.list({ top, first })) {
       const hasEmptyName = `/${prefix}`.includes("//");
       if (hasEmptyName) continue;
@@ -383,6 +395,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if ((await this.#fileAt(key)) !== null) throw exists(path, "is a file");
     if ((await marker) !== null) return;
     if (isPlaceKnown !== true) await this.#parents.requireNoFileAbove(key);
+    if (this.#markers !== null && key !== this.#root) return this.#markers.create(key, confirm);
     await confirm?.();
     await this.#bucket.put(`${key}/`, new Uint8Array());
     if (!this.#keepsMarkers) await this.#requireMarker(key, confirm);
@@ -762,6 +775,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     await hasNoFile;
     if (!isBegun) await hasPlace;
+    await this.#markers?.moveInside(from, confirm);
     if (!isBegun && (await this.#bucket.renameDirectory?.(from, to, confirm))) return;
     // A rename that removes its originals has made the new directory.
     await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))), rollsBack);
@@ -807,7 +821,9 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     if (!(await this.#isDirectory(key))) return false;
     const prefix = prefixOf(key);
-    if (!isRecursive && (await this.#hasAny(prefix, isDebris)))
+    const isIgnored = (name: string, one: ListedKey) =>
+      isDebris(name, one) && (this.#markers === null || !isEmrMarker(name, one));
+    if (!isRecursive && (await this.#hasAny(prefix, isIgnored)))
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,
@@ -815,6 +831,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       );
     await this.#removeBelow(prefix, !isRecursive, confirm);
     if (object !== null) await this.#bucket.removeSeen(key, object.etag, confirm);
+    await this.#markers?.remove(key, confirm);
     return true;
   }
 
@@ -822,7 +839,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async #removeExpected(key: string, removal: UfsRemoval): Promise<boolean> {
     const { versions, unmodifiedSinceMs, isPlaceKnown, confirm } = removal;
     if (versions?.length === 0)
-      return isPlaceKnown === true && this.#removeMarker(prefixOf(key), confirm);
+      return isPlaceKnown === true && !this.#markers && this.#removeMarker(prefixOf(key), confirm);
     const version = unmodifiedSinceMs === undefined ? soleVersionOf(versions ?? true) : null;
     if (version === null || removal.isFirst !== true || isPlaceKnown !== true) return false;
     const { ufsFingerprint: etag, lengthBytes } = version;
@@ -856,6 +873,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const left = await removeKnownBelow(parts, prefixOf(key), known);
     if (left === null && marker !== null)
       await this.#bucket.removeSeen(key, marker.etag, known.confirm);
+    if (left === null) await this.#markers?.remove(key, known.confirm);
     return pathOf(left);
   }
 
