@@ -17,7 +17,8 @@ const skip =
   reasonNotToMount() || (spawnSync("python3", ["-V"]).status !== 0 && "python3 is missing");
 
 describe("mounts beside a local disk", { skip }, () => {
-  const mounted = useMount([], 3);
+  // So that the age of a cache, and with it the speed of the machine, decides nothing.
+  const mounted = useMount(["-o", "attr_timeout=3600"], 3);
 
   test("seeded system calls have the same results", async () => {
     await mounted.unmount(2);
