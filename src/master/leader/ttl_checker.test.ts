@@ -451,7 +451,7 @@ test("a TTL belongs to the file, also after a change, a rename and a new file at
   await fileSystem.setAttribute(root, at("/unset"), { ...NO_CHANGE, ttlMs: -1 });
   await fileSystem.setAttribute(root, at("/longer"), { ...NO_CHANGE, ttlMs: 2 * HOUR_MS });
   await fileSystem.rename(root, at("/moved"), at("/moved-away"), { isOverwrite: false });
-  await fileSystem.createFile(root, at("/moved"), CREATE_FILE);
+  await fileSystem.createFile({ ...root, peer: "other:1" }, at("/moved"), CREATE_FILE);
   await fileSystem.createFile(root, at("/replaced"), { ...CREATE_FILE, isOverwrite: true });
   await fileSystem.remove(root, at("/gone"), REMOVE);
   await pass(fixture, HOUR_MS + 2000);

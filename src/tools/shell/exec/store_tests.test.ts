@@ -13,7 +13,7 @@ test("checks() and measure() use the HDFS options of the configuration", async (
   const home = mkdtempSync(join(tmpdir(), "rockpool-store-tests-"));
   const asked: string[] = [];
   const nameNode = createServer((request, response) => {
-    asked.push(request.url ?? "");
+    if (!request.url?.startsWith("/jmx")) asked.push(request.url ?? "");
     response.writeHead(403, { "content-type": "application/json" });
     response.end('{"RemoteException":{"exception":"AccessControlException","message":"no"}}');
   });
