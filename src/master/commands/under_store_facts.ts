@@ -20,6 +20,7 @@ import {
 } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
+import { wasListedBefore } from "../model/listed_before.ts";
 import { isTemporary } from "../model/mount_table.ts";
 import { succeeding } from "../model/node_index.ts";
 import { asLink, withExtras } from "../model/posix/attributes.ts";
@@ -99,7 +100,7 @@ export function applyObservation(context: ChangeContext, command: Observation): 
   const keepsTime = keepsStoredTimes(editor.view, ufsPathOf(editor, directory.id));
   const movesTimes = editor.view.rules() >= SINCE.posixTimes;
   // Where not all children were known, an added one may have been there all the time.
-  const isNews = ({ name }: UfsFact) => movesTimes && (directory.isListed || former.has(name));
+  const isNews = ({ name }: UfsFact) => movesTimes && (knewAll(directory) || former.has(name));
   const hasOtherEntries = changesEntries(editor.view, directory, command, former);
   for (const fact of command.facts) {
     const how = { blockSizeBytes: command.blockSizeBytes, keepsTime, isNews: isNews(fact) };
@@ -110,6 +111,8 @@ export function applyObservation(context: ChangeContext, command: Observation): 
   return { value: { kind: "loaded", isApplied: true }, intentIds: [] };
 }
 
+const knewAll = (directory: DirectoryInode) => directory.isListed || wasListedBefore(directory);
+
 function entriesChanged({ editor, timeMs }: ChangeContext, directoryId: InodeId): void {
   if (editor.view.rules() < SINCE.posixTimes) return;
   const directory = editor.directory(directoryId);
@@ -119,14 +122,16 @@ function entriesChanged({ editor, timeMs }: ChangeContext, directoryId: InodeId)
 /** Whether names have come or gone. @param former the children that were just taken out */
 function changesEntries(
   view: NamespaceView,
-  { id, isListed }: DirectoryInode,
+  directory: DirectoryInode,
   { facts }: Observation,
   former: ReadonlyMap<string, Inode>,
 ): boolean {
   const isVersion = ({ name, isDirectory }: UfsFact) =>
     !isDirectory && former.get(name)?.kind === "file";
   if (facts.filter(isVersion).length < former.size) return true;
-  return isListed && facts.some((fact) => !isVersion(fact) && view.childId(id, fact.name) === null);
+  const isAdded = (fact: UfsFact) =>
+    !isVersion(fact) && view.childId(directory.id, fact.name) === null;
+  return knewAll(directory) && facts.some(isAdded);
 }
 
 /**

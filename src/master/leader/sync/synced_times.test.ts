@@ -4,8 +4,8 @@ import { after, before, beforeEach, test } from "node:test";
 import { instantOf, plainFacts } from "../../../base/common/posix.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
-import { at, createMasterFixture, STATUS } from "../../namespace/master_fixture.ts";
-import { list, root } from "../ufs_fixture.ts";
+import { at, CREATE_FILE, createMasterFixture, STATUS } from "../../namespace/master_fixture.ts";
+import { list, REMOVE, root } from "../ufs_fixture.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -56,6 +56,16 @@ for (const [what, bytes] of Object.entries({ replaced: "other", "uploaded again"
     await sync();
     assert.deepEqual([await statusOf("/d/f"), await statusOf("/d")], [file, directory]);
   });
+
+test("a new object moves the times of a directory in which a write was abandoned", async () => {
+  const { fileSystem, pass, sync, statusOf } = await setUp();
+  await fileSystem.createFile(root, at("/d/open"), CREATE_FILE);
+  await fileSystem.remove(root, at("/d/open"), REMOVE);
+  s3.put("d/g", "new");
+  const synced = pass();
+  await sync();
+  assert.deepEqual((await statusOf("/d")).mtime, synced);
+});
 
 const ENTRIES = {
   "a new object": () => s3.put("d/g", "new"),
