@@ -14,6 +14,7 @@ import { type Opener, OpenFile, type OpenFileParts } from "./files/open_file.ts"
 import { ReadBudgets } from "./files/read_budget.ts";
 import type { Spool } from "./files/scratch.ts";
 import { Upload } from "./files/upload.ts";
+import { KernelLength } from "./names/kernel_length.ts";
 import type { Node } from "./names/nodes.ts";
 import { NO_RECORDER } from "./recovery/rows.ts";
 
@@ -60,7 +61,7 @@ export class OneFileCluster {
     };
     this.#parts = {
       ...{ view, spool, readBudgets: new ReadBudgets(), recorder: NO_RECORDER },
-      kernel: { dropAttributes() {}, async dropPages() {} },
+      kernel: { dropAttributes() {}, async dropPages() {}, async extend() {} },
       onLost: (_: OpenFile, error: Error) => assert.fail(error),
     } as unknown as OpenFileParts;
   }
@@ -146,7 +147,8 @@ export class OneFileCluster {
   #open(status: FileStatus): OpenFile {
     const get = () => this.#commitIntervalMs;
     const parts = Object.defineProperty({ ...this.#parts }, "commitIntervalMs", { get });
-    const file = new OpenFile(parts, { id: 2, openCount: 1 } as Node, status);
+    const node = { id: 2, openCount: 1, kernelLength: new KernelLength() } as Node;
+    const file = new OpenFile(parts, node, status);
     this.#opened.push(file);
     return file;
   }

@@ -12,7 +12,7 @@ import { Semaphore } from "../../../base/world/concurrency.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { Session } from "../../../client/session/session.ts";
 import type { Cluster, LockHolder } from "../cluster.ts";
-import { FuseError } from "../kernel/errno.ts";
+import { FuseError, hasCode } from "../kernel/errno.ts";
 import { type LockRow, type Recorder, type SavedTable, sourceOf } from "../recovery/rows.ts";
 import type { Handle } from "./handle.ts";
 import type { OpenFile } from "./open_file.ts";
@@ -38,6 +38,15 @@ function unlockAll({ owner, family }: Pick<LockRange, "owner" | "family">): Lock
 
 function rowOf({ handle, identity, session, owner, family, nodeId, locks }: Holder): LockRow {
   return { handle: handle.number, identity, sessionId: session.id, owner, family, nodeId, locks };
+}
+
+/** The lock is granted by now. If the open version is gone, its reads report that. */
+async function showGrowth({ file, identity }: Handle): Promise<void> {
+  try {
+    await file.showGrowth(identity);
+  } catch (error) {
+    if (!hasCode(error, "ESTALE")) throw error;
+  }
 }
 
 export class Locks {
@@ -91,7 +100,7 @@ export class Locks {
     }
     if (lock.type === "unlock") return;
     await file.catchUp(identity);
-    if (handle.reads) await file.showGrowth(identity);
+    if (handle.reads) await showGrowth(handle);
     if (file.node.nodeId === nodeId) return;
     // The file was evicted and reloaded, and others lock it under its new identity.
     await change(unlockAll(lock));

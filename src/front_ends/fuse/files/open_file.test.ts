@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { RockpoolError } from "../../../base/common/errors.ts";
 import { OneFileCluster } from "../one_file_fixture.ts";
 import { PAGE_BYTES } from "./extents.ts";
 import type { OpenFile } from "./open_file.ts";
@@ -77,3 +78,17 @@ for (const isRestarted of [false, true])
       assert.equal(Buffer.from(payload?.bytes ?? []).toString(), "aaa");
       assert.equal(cluster.status.lengthBytes, writes ? 0 : 2 * MiB);
     });
+
+test("the kernel gets the length of a patch that has replaced the last block", async (t) => {
+  const { cluster, write } = setUp(t);
+  const file = await cluster.create();
+  await write(file, 0, Buffer.from("old"));
+  await file.commit();
+  file.node.kernelLength.tell(1);
+  const gone = () => Promise.reject(new RockpoolError("NOT_FOUND", "The block is replaced"));
+  t.mock.method(file.readerOf(cluster.writer.client), "readPayloads", gone);
+  await assert.rejects(file.showGrowth(cluster.writer.identity), { code: "ESTALE" });
+  cluster.put(2, Buffer.from("new"));
+  await file.showGrowth(cluster.writer.identity);
+  assert.equal(file.node.kernelLength.toldBytes, 5);
+});

@@ -294,16 +294,23 @@ export class OpenFile implements OpenVersion {
     try {
       return await this.#read(opener, offsetBytes, lengthBytes);
     } catch (error) {
-      // A patch may have replaced the block.
-      if (!isRockpoolError(error, "OUT_OF_RANGE") && !isRockpoolError(error, "NOT_FOUND"))
-        throw error;
-      const now = await this.#parts.view.refresh(opener.identity, this.node);
-      if (now !== null) this.observe(now.status, now.askedAt);
-      if (isSameVersion(this.status, before)) throw new FuseError("ESTALE", error);
-      this.#overtaking = versionOf(this.status);
-      this.#parts.kernel.dropAttributes(this.node.id);
+      await this.#moveOn(opener.identity, before, error);
       return this.read(opener, offsetBytes, lengthBytes, isPaged);
     }
+  }
+
+  /**
+   * Follows a failed read of `before`, since a patch may have replaced the block.
+   * @throws FuseError ESTALE if the file is rewritten or removed; any other error of the read
+   */
+  async #moveOn(identity: Identity, before: FileStatus, error: unknown): Promise<void> {
+    if (!isRockpoolError(error, "OUT_OF_RANGE") && !isRockpoolError(error, "NOT_FOUND"))
+      throw error;
+    const now = await this.#parts.view.refresh(identity, this.node);
+    if (now !== null) this.observe(now.status, now.askedAt);
+    if (isSameVersion(this.status, before)) throw new FuseError("ESTALE", error);
+    this.#overtaking = versionOf(this.status);
+    this.#parts.kernel.dropAttributes(this.node.id);
   }
 
   /** A read has moved on to a version that the kernel would cut, or fill up, to its old length. */
@@ -313,16 +320,20 @@ export class OpenFile implements OpenVersion {
     return ownBytes !== toldBytes && endBytes >= Math.min(ownBytes, toldBytes);
   }
 
-  /** Raises the kernel's length, which takes the last byte. */
+  /** Raises the kernel's length, which takes the last byte. @throws FuseError ESTALE like `read` */
   async showGrowth(identity: Identity): Promise<void> {
-    const { node, lengthBytes } = this;
+    const { node, lengthBytes, status } = this;
     if (!node.kernelLength.mayBeBelow(lengthBytes)) return;
     const { kernel } = this.#parts;
     // The last page has zeros behind the old end.
     node.pagesVersion = "";
     await kernel.dropPages(node.id);
     const reader = { client: await this.clientOf(identity), writes: true };
-    const last = copyAndRelease(await this.#read(reader, lengthBytes - 1, 1));
+    const payloads = await this.#read(reader, lengthBytes - 1, 1).catch((error: unknown) =>
+      this.#moveOn(identity, status, error),
+    );
+    if (payloads === undefined) return this.showGrowth(identity);
+    const last = copyAndRelease(payloads);
     if (last.length === 0) return;
     await kernel.extend(node.id, lengthBytes - 1, last);
     node.kernelLength.raise(lengthBytes);
