@@ -294,8 +294,12 @@ export class Draft {
   }
 
   setTimes(times: PosixAttributes, known: FileStatus): void {
-    if (!this.defer(times, known)) this.attributes = merged(times, this.attributes);
     this.changed = instantOf(Date.now());
+    // Only the owner's commit may set instants, and any commit moves the mtime.
+    if (times.atime === "now" && times.mtime === "now" && this.author.user !== known.owner) {
+      this.modified = this.changed;
+      this.attributes &&= { ...this.attributes, atime: undefined, mtime: undefined };
+    } else if (!this.defer(times, known)) this.attributes = merged(times, this.attributes);
   }
 
   get defersRights(): boolean {

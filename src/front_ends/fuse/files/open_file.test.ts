@@ -92,3 +92,15 @@ test("the kernel gets the length of a patch that has replaced the last block", a
   await file.showGrowth(cluster.writer.identity);
   assert.equal(file.node.kernelLength.toldBytes, 5);
 });
+
+test("a touch leaves no instants to the commit of a writer who is not the owner", async (t) => {
+  const { cluster, write } = setUp(t);
+  const file = await cluster.create();
+  await file.commit();
+  await write(file, 0, Buffer.from("new"));
+  await file.setTimes({ mtime: { seconds: 5, nanoseconds: 0 } });
+  await file.setTimes({ atime: "now", mtime: "now" });
+  const setAttributes = t.mock.method(cluster.writer.client.files.posix, "setAttributes");
+  await file.commit();
+  assert.equal(setAttributes.mock.callCount(), 0);
+});
