@@ -71,6 +71,14 @@ describe("what publishes an open file", { skip: reasonNotToMount() }, () => {
     });
   }
 
+  test("the last atime that is set on an open file is committed", async () => {
+    const { path, file, sh } = await begin("w");
+    await sh("touch -d @5 f; touch -a -d @7 f");
+    await file.close();
+    const { atime, mtime } = await mounted.files.getStatus(path);
+    assert.deepEqual([atime.seconds, mtime.seconds], [7, 5]);
+  });
+
   test("another user may touch an open file, and may not set its time", AS_ROOT, async () => {
     const { path, sh } = await begin("w");
     await sh("touch f", NOBODY);

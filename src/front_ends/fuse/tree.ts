@@ -221,7 +221,7 @@ export class Tree {
     if (((mode ?? 0) & 0o6000) !== 0 && !this.#files.isWrittenByOthers(actor, node))
       await this.#files.commit(node);
     const known =
-      attributes.mtime !== undefined && node.open?.modified
+      (attributes.mtime ?? attributes.atime) !== undefined && node.open?.modified
         ? await this.#setOnDraft(actor, node, attributes)
         : await this.#set(actor, node, attributes);
     if (created !== null) this.#deferrals.noteAccepted(actor.identity, created, attributes);
@@ -245,7 +245,7 @@ export class Tree {
    */
   async #setOnDraft(actor: Actor, node: Node, attributes: PosixAttributes): Promise<Known> {
     const { status } = await this.#view.recent(actor, node);
-    const { mtime, atime = status.atime, ...rights } = attributes;
+    const { mtime, atime = node.open?.deferred?.atime ?? status.atime, ...rights } = attributes;
     if (atime === "now" && mtime === "now" && actor.identity.user !== status.owner)
       await this.access(actor, node, WRITE);
     else await this.#set(actor, node, { atime, ...rights });
