@@ -17,7 +17,10 @@ const HARMLESS = [
 ];
 const NOBODY = { uid: 65_534, gid: 65_534 };
 const AS_ROOT = { skip: process.getuid?.() !== 0 && "only root can act as another user" };
-const CLOSES = ["sync f", "flock -s f true", "ln f g", "truncate -s 3 f"];
+const CLOSES = [
+  ...["sync f", "flock -s f true", "ln f g", "truncate -s 3 f"],
+  `python3 -c 'import os; os.truncate("f", 3)'`,
+];
 
 /** The flags of their opens. */
 const KINDS = { rewrite: "w", patch: "r+" } as const;
