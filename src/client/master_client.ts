@@ -257,7 +257,9 @@ export class MasterClient {
             // By it, a retry is refused like its first attempt.
             operationId: options.isOverwrite ? this.#commonOptions().operationId : undefined,
             syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs,
-            isWriteBack: (options.awaitsPersist && this.#settings.isWriteBack) || undefined,
+            isWriteBack:
+              (options.awaitsPersist && (options.isWriteBack || this.#settings.isWriteBack)) ||
+              undefined,
           },
           accessMode: options.accessBits === undefined ? undefined : bitsToWire(options.accessBits),
           awaitsPersist: options.awaitsPersist,

@@ -108,6 +108,8 @@ export type StatusOptions = CallOptions & {
    * for them. Older masters ignore this, so check `persistence`.
    */
   readonly awaitsPersist?: boolean;
+  /** With `awaitsPersist`: the caller writes at this path with write-back. */
+  readonly isWriteBack?: boolean;
   /** With `awaitsPersist`: not in a staging directory, nor where write-back is chosen. */
   readonly unlessWriteBack?: boolean;
   /** From `Session.watch`, for callers that cache the status. */

@@ -48,6 +48,10 @@ describe("write-back on a mount", { skip: reasonNotToMount() }, () => {
     await writeFile(await inStore("/taken"), "of an external writer");
     await assert.rejects(file.sync(), { code: "EIO" });
     await assert.rejects(file.sync(), { code: "EIO" });
+    const directory = await open(at("/"), "r");
+    await assert.rejects(directory.sync(), { code: "EIO" });
+    await mkdir(at("/apart"));
+    await (await open(at("/apart"), "r")).sync();
     assert.equal(await stored("/taken"), "of an external writer");
     const aside = (await readdir(await inStore("/"))).find((name) => name.startsWith(".taken."));
     await mounted.files.rename(`/${aside}`, "/resolved");

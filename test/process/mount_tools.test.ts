@@ -86,6 +86,13 @@ describe("tools on a mount", { skip: reasonNotToMount() }, () => {
     }
   });
 
+  test("without write-back, fsync of a directory leaves the queued files of others", async () => {
+    const delayed = { writeType: "ASYNC_THROUGH", persistWaitMs: 3_600_000 } as const;
+    await mounted.files.writeFile("/queued/other", "bytes", delayed);
+    await (await open(at("/queued"))).sync();
+    await assert.rejects(stat(inStore("/queued/other")), { code: "ENOENT" });
+  });
+
   test("a log that two hosts share never hangs, also while a read waits for the worker", async () => {
     const { cluster, files } = mounted;
     await files.writeFile("/shared", Buffer.alloc(2 ** 23));

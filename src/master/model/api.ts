@@ -260,7 +260,7 @@ export type StatusOptions = {
   readonly accessBits: number;
   /** The caller is about to write over the file; see shown_versions.ts. */
   readonly isOverwrite?: boolean;
-  /** Answers only when the files at or below the path that are to be persisted are stored. */
+  /** Answers only when the file, or those with write-back below the directory, are stored. */
   readonly awaitsPersist?: boolean;
   /** With `awaitsPersist`: not where write-back applies. */
   readonly unlessWriteBack?: boolean | undefined;

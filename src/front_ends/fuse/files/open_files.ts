@@ -6,6 +6,7 @@
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
+import { isWithin } from "../../../base/common/path.ts";
 import { type PosixAttributes, privilegesOf } from "../../../base/common/posix.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
@@ -503,10 +504,17 @@ export class OpenFiles {
     await this.#persist(handle);
   }
 
-  /** Waits until the store has the closed files below a directory. */
+  /** With write-back, waits until the store has the closed files below a directory. */
   async fsyncDirectory({ identity }: Actor, node: Node): Promise<void> {
-    await Promise.allSettled(this.#releaseCommits.values());
-    await answering(this.#view.refresh(identity, node, PERSISTED), { FAILED_PRECONDITION: "EIO" });
+    const commits = [...this.#releaseCommits.entries()].filter(
+      ([file]) => file.status.linkCount > 1 || isWithin(node.path, file.node.path),
+    );
+    await Promise.allSettled(commits.map(([, commit]) => commit));
+    const writeType = await this.#view.cluster.as(identity, (files) =>
+      files.writeTypeAt(node.path),
+    );
+    const options = { ...PERSISTED, isWriteBack: writeType === "ASYNC_THROUGH" };
+    await answering(this.#view.refresh(identity, node, options), { FAILED_PRECONDITION: "EIO" });
   }
 
   /** @param unlessWriteBack leaves the file to the queue in a job's staging directory */

@@ -10,7 +10,7 @@
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
-import type { Path } from "../../../base/common/path.ts";
+import { isWithin, type Path } from "../../../base/common/path.ts";
 import { forEachLimited } from "../../../base/world/concurrency.ts";
 import { withTimeLimit } from "../../../base/world/waiting.ts";
 import { conflictNameOf, openConflicts } from "../../commands/store_ops/conflicts.ts";
@@ -79,14 +79,27 @@ export class PersistBarrier {
   }
 
   /**
-   * Like `forFile`, also for the files below a directory. Fails if the store has got one only under
-   * a conflict name.
+   * Like `forFile`, also for the files with write-back below a directory. Fails if the store has
+   * got one only under a conflict name.
    */
   async sync(call: Call, id: InodeId): Promise<void> {
-    const { state, pause } = this.#parts;
-    if (state.view.inode(id)?.kind !== "directory") return this.#syncFile(call, id);
-    const fileIds = await pendingPersistsBelow(state, id, pause);
-    await forEachLimited(fileIds, WINDOW, (fileId) => this.#syncFile(call, fileId));
+    const isDirectory = this.#parts.state.view.inode(id)?.kind === "directory";
+    await (isDirectory ? this.#syncDirectory(call, id) : this.#syncFile(call, id));
+  }
+
+  /** Without write-back, each writer has waited for its own file, or has got its error. */
+  async #syncDirectory(call: Call, id: InodeId): Promise<void> {
+    const { state, pause, writeBack } = this.#parts;
+    const isWriteBack = (path: Path | null) => path !== null && writeBack.isChosen(call, path);
+    const pending = await pendingPersistsBelow(state, id, pause);
+    await forEachLimited(pending, WINDOW, async (fileId) => {
+      if (isWriteBack(state.view.pathOf(fileId))) await this.#syncFile(call, fileId);
+    });
+    // A file that has yielded its name may have left the queue already.
+    const directory = state.view.pathOf(id);
+    for (const conflict of openConflicts(state.view))
+      if (directory !== null && isWithin(directory, conflict.path) && isWriteBack(conflict.path))
+        throw conflictError("Cannot persist", conflict);
   }
 
   async #syncFile(call: Call, fileId: InodeId): Promise<void> {
