@@ -15,7 +15,7 @@ import type { Session } from "../../../client/session/session.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
-import { answering, FuseError } from "../kernel/errno.ts";
+import { answering, FuseError, hasCode } from "../kernel/errno.ts";
 import { ALLOCATE_KEEP_SIZE, OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
 import { type Actor, childPath } from "../names/addressing.ts";
@@ -173,6 +173,7 @@ export class OpenFiles {
       if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
       return await this.#addHandle(actor, file, mode, null);
     } catch (error) {
+      if (hasCode(error, "ESTALE")) node.kernelLength.beginProbe();
       await this.#leave(node);
       throw error;
     }
@@ -182,13 +183,13 @@ export class OpenFiles {
    * sendfile(2), splice(2) and copy_file_range(2) go by the kernel's length without asking. No
    * notification lowers it, but the lookup of a repeated open does.
    */
-  async #showLength({ identity, mayBeRetry }: Actor, file: OpenFile): Promise<void> {
+  async #showLength({ identity, pid, mayBeRetry }: Actor, file: OpenFile): Promise<void> {
     const { kernelLength } = file.node;
-    if (mayBeRetry) kernelLength.endProbe();
-    else if (kernelLength.mayBeAbove(file.lengthBytes)) {
-      kernelLength.beginProbe();
-      throw new FuseError("ESTALE");
-    }
+    // All callers from another PID namespace have pid 0, so each of their opens may be the repeat.
+    // They get one ESTALE for a doubt, and later lookups must end it.
+    if (pid === 0 && kernelLength.isProbed) kernelLength.renewProbe(file.lengthBytes);
+    else if (mayBeRetry) kernelLength.endProbe();
+    else if (kernelLength.mayBeAbove(file.lengthBytes)) throw new FuseError("ESTALE");
     await file.showGrowth(identity);
   }
 
@@ -382,9 +383,10 @@ export class OpenFiles {
     else
       for (const one of this.#handlesOf(file.node))
         if (one.reads && one.writes && one.change !== "written") this.#setChange(one, "mapped");
-    file.node.kernelLength.raise(offsetBytes + data.length);
+    file.node.kernelLength.expect(offsetBytes + data.length);
     await file
       .write(writer, offsetBytes, data, isAppended && !isMapped, unique)
+      .then(() => file.node.kernelLength.raise(offsetBytes + data.length))
       .catch((error: unknown) => {
         file.node.kernelLength.allow(0); // the kernel has not raised it
         throw error;

@@ -42,3 +42,32 @@ test("a repeated call confirms a length, unless it had no lookup or met a notifi
   };
   assert.deepEqual([lookUp, () => {}, overtaken].map(isConfirmedAfter), [true, false, false]);
 });
+
+test("a second probe keeps the answer to the first, unless a read has changed the length", () => {
+  for (const readBytes of [5, 3]) {
+    const length = told(9);
+    length.beginProbe();
+    length.tell(5);
+    length.allow(readBytes);
+    length.beginProbe();
+    length.endProbe();
+    assert.equal(length.mayBeAbove(5), readBytes !== 5);
+  }
+});
+
+test("a probe of callers that cannot be told apart lasts until a lookup has answered it", () => {
+  const length = told(9, 5);
+  length.beginProbe();
+  length.noteNotified();
+  length.renewProbe(5);
+  assert.deepEqual([length.isProbed, length.mayBeAbove(5)], [true, true]);
+  length.tell(5);
+  length.renewProbe(5);
+  assert.deepEqual([length.isProbed, length.mayBeAbove(5)], [false, false]);
+});
+
+test("a write that is under way leaves no doubt about the length before or after it", () => {
+  const length = told(5);
+  length.expect(9);
+  for (const lengthBytes of [5, 9]) assert.deepEqual(doubtsOf(length, lengthBytes), [false, false]);
+});

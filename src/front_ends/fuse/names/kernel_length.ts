@@ -11,6 +11,8 @@ export class KernelLength {
   #leastBytes = Number.POSITIVE_INFINITY;
   #mostBytes = Number.NEGATIVE_INFINITY;
   #probe: "none" | "begun" | "answered" = "none";
+  /** A probe has begun since the length was last certain. */
+  isProbed = false;
 
   mayBeBelow(lengthBytes: number): boolean {
     return this.#leastBytes < lengthBytes;
@@ -24,6 +26,7 @@ export class KernelLength {
   allow(lengthBytes: number): void {
     this.#leastBytes = Math.min(this.#leastBytes, lengthBytes);
     this.#mostBytes = Math.max(this.#mostBytes, lengthBytes);
+    if (this.#probe === "answered" && lengthBytes !== this.toldBytes) this.#probe = "begun";
   }
 
   tell(lengthBytes: number): void {
@@ -35,6 +38,12 @@ export class KernelLength {
   /** By a truncation on this host. */
   set(lengthBytes: number): void {
     this.toldBytes = this.#leastBytes = this.#mostBytes = lengthBytes;
+    this.isProbed = false;
+  }
+
+  /** A write is under way, whose answer will raise the length. The file may still be shorter. */
+  expect(endBytes: number): void {
+    this.#leastBytes = Math.max(this.#leastBytes, endBytes);
   }
 
   /** By a write on this host, or a stored byte. */
@@ -44,9 +53,10 @@ export class KernelLength {
     this.#mostBytes = Math.max(this.#mostBytes, endBytes);
   }
 
-  /** The kernel is about to repeat a call, and so to look the node up. */
+  /** The kernel is about to look the node up, as for a repeated call. Calls share an answer. */
   beginProbe(): void {
-    this.#probe = "begun";
+    if (this.#probe === "none") this.#probe = "begun";
+    this.isProbed = true;
   }
 
   noteNotified(): void {
@@ -57,5 +67,11 @@ export class KernelLength {
   endProbe(): void {
     if (this.#probe === "answered") this.set(this.toldBytes);
     this.#probe = "none";
+  }
+
+  /** A call has arrived that may be the repeated one. The probe goes on while a doubt remains. */
+  renewProbe(lengthBytes: number): void {
+    this.endProbe();
+    if (this.mayBeAbove(lengthBytes)) this.beginProbe();
   }
 }
