@@ -120,3 +120,17 @@ test("a caller who gives up is let go, and the others get the answer", async () 
   answer(DEFAULTS);
   assert.equal((await kept).writeType, "MUST_CACHE");
 });
+
+test("reads get the last known defaults while new ones are fetched", async (t) => {
+  const next = Promise.withResolvers<MasterDefaults>();
+  const { master, count } = asked([async () => DEFAULTS, () => next.promise]);
+  const defaults = new ClusterDefaults(master);
+  await defaults.lastKnownAt("/a", null);
+  const laterMs = performance.now() + 61_000;
+  t.mock.method(performance, "now", () => laterMs);
+  assert.equal((await defaults.lastKnownAt("/a", null)).readType, "NO_CACHE");
+  assert.equal(count(), 2);
+  next.resolve({ ...DEFAULTS, byPath: new Map() });
+  assert.equal((await defaults.at("/a", null)).readType, "CACHE");
+  assert.equal((await defaults.lastKnownAt("/a", null)).readType, "CACHE");
+});

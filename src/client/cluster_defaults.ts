@@ -86,6 +86,7 @@ export function typedDefaults(properties: Properties): DefaultsAtPath {
 export class ClusterDefaults {
   readonly #master: MasterClient;
   #pending: Promise<MasterDefaults> | null = null;
+  #last: MasterDefaults | null = null;
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** By the innermost properties that apply, which determine the outer ones. */
   readonly #parsed = new WeakMap<Properties, DefaultsAtPath>();
@@ -100,10 +101,21 @@ export class ClusterDefaults {
     return propertiesAt(await abortable(this.#current(), signal), path);
   }
 
-  /** Runs for each file, so it parses properties only once. */
   async at(path: string, signal: Signal): Promise<DefaultsAtPath> {
     throwIfAborted(signal);
-    const all = await abortable(this.#current(), signal);
+    return this.#typedAt(await abortable(this.#current(), signal), path);
+  }
+
+  /** Uses old defaults while it fetches new ones, so that reads go on without a leader. */
+  async lastKnownAt(path: string, signal: Signal): Promise<DefaultsAtPath> {
+    if (this.#last === null) return this.at(path, signal);
+    throwIfAborted(signal);
+    void this.#current();
+    return this.#typedAt(this.#last, path);
+  }
+
+  /** Runs for each file, so it parses properties only once. */
+  #typedAt(all: MasterDefaults, path: string): DefaultsAtPath {
     const innermost = innermostAt(all, path);
     let parsed = this.#parsed.get(innermost);
     if (parsed === undefined) {
@@ -123,9 +135,14 @@ export class ClusterDefaults {
     this.#readAtMs = nowMs;
     this.#pending = this.#master.defaults(null);
     // After a failure the next call asks again. The callers get the error from the promise itself.
-    this.#pending.catch(() => {
-      this.#readAtMs = Number.NEGATIVE_INFINITY;
-    });
+    this.#pending.then(
+      (defaults) => {
+        this.#last = defaults;
+      },
+      () => {
+        this.#readAtMs = Number.NEGATIVE_INFINITY;
+      },
+    );
     return this.#pending;
   }
 }

@@ -236,8 +236,8 @@ export class FileSystem {
       onTransfer: () => saturation.send(dataPlane().saturatedThreads),
       smallFileSlots: new Semaphores(SMALL_FILES_MAX),
       cachesPassively: async (path, signal) =>
-        (await files.#defaultsAt(path, signal)).cachesPassively,
-      readTypeAt: async (path, signal) => (await files.#defaultsAt(path, signal)).readType,
+        (await files.#readDefaultsAt(path, signal)).cachesPassively,
+      readTypeAt: async (path, signal) => (await files.#readDefaultsAt(path, signal)).readType,
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
         const settled = work.catch(() => undefined);
@@ -266,6 +266,12 @@ export class FileSystem {
   /** The connection's options, then the masters' defaults for the path, then the built-in ones. */
   async #defaultsAt(path: string, signal: Signal): Promise<Defaults> {
     const theirs = await this.#clusterDefaults?.at(parsePath(path), signal);
+    return { ...BUILT_IN, ...theirs, ...this.#given };
+  }
+
+  /** The same for reads, which do not wait for a refresh. */
+  async #readDefaultsAt(path: string, signal: Signal): Promise<Defaults> {
+    const theirs = await this.#clusterDefaults?.lastKnownAt(parsePath(path), signal);
     return { ...BUILT_IN, ...theirs, ...this.#given };
   }
 
