@@ -3,6 +3,7 @@
  * missing invalidation shows as a stale read.
  * @module
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { constants } from "node:fs";
 import { constants as system } from "node:os";
 import { basename, dirname } from "node:path/posix";
@@ -82,6 +83,8 @@ export class Kernel {
   readonly #caches: Caches;
   #unique = 0;
   #pid = FIRST_PID;
+  /** A call by path keeps its thread, also while others begin. */
+  readonly #thread = new AsyncLocalStorage<number>();
 
   constructor(answer: Device, caches: Caches) {
     this.#answer = answer;
@@ -89,7 +92,8 @@ export class Kernel {
   }
 
   async send(node: number, operation: Request): Promise<Buffer> {
-    const request = { uid: 0, gid: 0, pid: this.#pid, unique: ++this.#unique, node, operation };
+    const pid = this.#thread.getStore() ?? this.#pid;
+    const request = { uid: 0, gid: 0, pid, unique: ++this.#unique, node, operation };
     const bytes = await this.#answer(request);
     const errno = bytes.readInt32LE(4);
     if (errno !== 0)
@@ -99,12 +103,13 @@ export class Kernel {
 
   /** A system call by path is repeated once after ESTALE, with fresh lookups. */
   #byPath<T>(call: () => Promise<T>): Promise<T> {
-    this.#pid += 1;
-    return call().catch((error: Error) => {
-      if (error.message !== "ESTALE") throw error;
-      this.#caches.names.clear();
-      return call();
-    });
+    return this.#thread.run(++this.#pid, () =>
+      call().catch((error: Error) => {
+        if (error.message !== "ESTALE") throw error;
+        this.#caches.names.clear();
+        return call();
+      }),
+    );
   }
 
   /** Sends a request whose reply begins with a struct fuse_entry_out. */

@@ -250,7 +250,9 @@ export class Freshness implements Workload {
     const path = `${directory}/${dice.pick(NAMES.slice(0, -1))}`;
     const [name, host] = dice.pick(this.#hosts);
     const [shown, unshown] = [dice.version([1]), dice.version([2])];
-    const content = dice.chance(0.5) ? ABSENT : dice.version([1, 4]);
+    // A cache-only file would hide the later changes in the store.
+    const isCacheOnly = name !== "library" && dice.setup.mountWriteType === "MUST_CACHE";
+    const content = dice.chance(0.5) || isCacheOnly ? ABSENT : dice.version([1, 4]);
     const stored = () => storedAt(cluster.store.contents([path]), path);
     const destroy = () => (content === ABSENT ? host.unlink(path) : host.write(path, content));
     note(name, path, content);
