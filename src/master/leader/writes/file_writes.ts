@@ -170,7 +170,7 @@ export class FileWrites {
     const { principal } = call;
     const { path, isOverwrite } = open.file;
     if (open.holder.isPathOnly && proposer.isValid(principal, open))
-      this.#parts.rivals.beforeOpen(call, path);
+      await this.#parts.rivals.beforeOpen(call, path);
     if (open.writeType !== "async") await unseen.checkDisk(path);
     if (open.writeType === "through") await this.#storeParents(principal, open);
     if (isStaged(open)) return;

@@ -8,10 +8,14 @@ const from = (peer: string) => ({ ...root, peer });
 const CACHED = { ...CREATE_FILE, isOverwrite: true, firstBlock: "kept" } as const;
 const SECOND = ["FAILED_PRECONDITION", /another stream open/] as const;
 
+function masterWith(isFirstOpen: boolean) {
+  const { ufs, root: rootUfsUri } = createMaster();
+  return createMasterFixture({ ufs, rootUfsUri, findBlock: async () => isFirstOpen });
+}
+
 /** One process has opened the path twice, and each stream has a block. */
 async function twoStreams(isFirstOpen: boolean) {
-  const { ufs, root: rootUfsUri } = createMaster();
-  const master = createMasterFixture({ ufs, rootUfsUri, findBlock: async () => isFirstOpen });
+  const master = masterWith(isFirstOpen);
   const call = from("a:1");
   const open = async () => {
     await master.fileSystem.createFile(call, PATH, CACHED);
@@ -65,7 +69,7 @@ test("of two concurrent creates of one process, at most one gets a stream", asyn
 });
 
 test("a log that is renamed while it is open must be closed before its process opens the next", async () => {
-  const { fileSystem, blockNamespace } = createMaster();
+  const { fileSystem, blockNamespace } = masterWith(true);
   const call = from("a:1");
   await fileSystem.createFile(call, PATH, CACHED);
   const blockId = await fileSystem.newBlockId(call, PATH);
@@ -75,4 +79,15 @@ test("a log that is renamed while it is open must be closed before its process o
   await fileSystem.completeFile(call, PATH, COMPLETE);
   assert.equal((await fileSystem.getStatus(root, at("/old"), STATUS)).lengthBytes, 3);
   await fileSystem.createFile(call, PATH, CACHED);
+});
+
+test("a process can write a path again whose failed file was renamed", async () => {
+  const { fileSystem } = masterWith(false);
+  const call = from("a:1");
+  await fileSystem.createFile(call, PATH, CACHED);
+  await fileSystem.newBlockId(call, PATH);
+  await fileSystem.rename(root, at("/d"), at("/failed"), { isOverwrite: false });
+  await fileSystem.createFile(call, PATH, CACHED);
+  await fileSystem.completeFile(call, PATH, COMPLETE);
+  assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).isCompleted, true);
 });

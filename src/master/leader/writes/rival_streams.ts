@@ -5,10 +5,9 @@
  * all its streams there. An earlier stream has usually failed, which the client does not report.
  * If it is still open, the newer one must fail:
  *
- * - Before the earlier one has a block, and after its file was renamed, nothing would show what it
- *   does. The newer one is refused when it is opened.
- * - Otherwise its file is gone, and a worker has its first block until it is closed or cancelled.
- *   The newer file is not published meanwhile.
+ * - An earlier one without a block cannot be observed, so the newer one is refused at once.
+ * - Later, a worker has its first block until it is closed or cancelled. If its file was renamed,
+ *   the newer one is refused, too. Otherwise that file is gone, and the newer one is not published.
  * - A `close` commits the last block, which may be one of the newer file, and then the first one.
  *   That is refused, and revokes the newer lease.
  * @module
@@ -55,31 +54,38 @@ export class RivalStreams {
     return this.#leasesOf(user, holder.peer, path).filter((one) => one.fileId !== fileId);
   }
 
-  #isUnobservable({ fileId, path }: Lease): boolean {
+  async #hasOpenBlock({ fileId }: Lease): Promise<boolean> {
+    return (await this.#parts.findBlock?.(blockIdOf(containerIdOf(fileId), 0))) === true;
+  }
+
+  async #forbidsOpen(rivals: readonly Lease[]): Promise<boolean> {
     const { state, leases } = this.#parts;
-    const isRenamed = (openFileOf(state.view, fileId)?.path ?? path) !== path;
-    return isRenamed || leases.awaitsFirstBlock(fileId);
+    if (rivals.some(({ fileId }) => leases.awaitsFirstBlock(fileId))) return true;
+    for (const rival of rivals) {
+      const isRenamed = (openFileOf(state.view, rival.fileId)?.path ?? rival.path) !== rival.path;
+      if (isRenamed && (await this.#hasOpenBlock(rival))) return true;
+    }
+    return false;
   }
 
   /** @throws RockpoolError FAILED_PRECONDITION if the caller must close another stream first */
-  beforeOpen({ principal, peer }: Call, path: Path): void {
-    const leases = this.#leasesOf(principal.user, peer, path);
-    if (leases.some((one) => this.#isUnobservable(one))) throw secondStream(path);
+  async beforeOpen({ principal, peer }: Call, path: Path): Promise<void> {
+    if (await this.#forbidsOpen(this.#leasesOf(principal.user, peer, path)))
+      throw secondStream(path);
   }
 
   /** The same once the file is there, since concurrent creates do not see each other before. */
   async afterOpen(fileId: InodeId): Promise<void> {
     const lease = leaseOf(this.#parts.state.view, fileId);
-    if (lease === null || !this.#rivalsOf(lease).some((one) => this.#isUnobservable(one))) return;
+    if (lease === null || !(await this.#forbidsOpen(this.#rivalsOf(lease)))) return;
     await this.#revoke(lease, false);
     throw secondStream(lease.path);
   }
 
   /** @throws RockpoolError FAILED_PRECONDITION if the file may have a block of another stream */
   async beforePublish(lease: Lease): Promise<void> {
-    for (const { fileId } of this.#rivalsOf(lease)) {
-      if (fileId > lease.fileId) continue;
-      if ((await this.#parts.findBlock?.(blockIdOf(containerIdOf(fileId), 0))) !== true) continue;
+    for (const rival of this.#rivalsOf(lease)) {
+      if (rival.fileId > lease.fileId || !(await this.#hasOpenBlock(rival))) continue;
       await this.#revoke(lease, true);
       throw secondStream(lease.path);
     }

@@ -147,7 +147,11 @@ export function javaFrontEnd(ports: Ports): FrontEnd {
       await out.create();
       await out.write(bytesOf(head));
       await sleep(operation.openMs);
-      if (operation.aborts) return { outcome: "rejected", error: "aborted" };
+      if (operation.aborts) {
+        // A stream that is dropped before its first byte keeps its process from that path.
+        if (bytesOf(head).length === 0) await out.write(Buffer.of(0));
+        return { outcome: "rejected", error: "aborted" };
+      }
       await out.write(bytesOf(tail));
       await out.close();
       return { outcome: "ok" };
