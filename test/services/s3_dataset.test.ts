@@ -135,7 +135,9 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/9`, Buffer.from("x"));
     await until("the change shows", async () => {
       if ((await find()) === null) await files.getStatus(`${path}/${step % COUNT}`);
-      return (await find(9))?.status.lengthBytes === 1;
+      // No lease covers a new version before somebody has read it.
+      const status = (await find(9))?.status ?? (await files.getStatus(`${path}/9`));
+      return status.lengthBytes === 1;
     });
   });
 
