@@ -143,14 +143,18 @@ describe("others in S3", { skip: why === null ? false : `NOT RUN: ${why}` }, () 
   async function isSameAfter(
     key: string,
     afterCopy: (key: string) => Promise<void> | void,
+    copyMs = 0,
   ): Promise<boolean> {
     await put(key);
     const ufs = new S3UnderFileSystem("/", options());
     ufs.rename = async (from, to, how) => {
       await store.rename(from, to, how);
       await afterCopy(to.slice(1));
+      // The outcome of a rename is journaled after its copy has ended.
+      ufs.clockOffsetMs = async () => copyMs;
     };
-    const { fileSystem } = createMasterFixture({ ufs, rootUfsUri: `s3://${Bucket}` });
+    const { fileSystem, world } = createMasterFixture({ ufs, rootUfsUri: `s3://${Bucket}` });
+    world.pass(Date.now() - world.clock.wallMs());
     const [from, to] = [at(`/${key}`), at(`/${key}-moved`)];
     await fileSystem.setAttribute(root, from, { ...NO_CHANGE, ttlMs: 1e15 });
     await fileSystem.rename(root, from, to, { isOverwrite: false });
@@ -163,6 +167,6 @@ describe("others in S3", { skip: why === null ? false : `NOT RUN: ${why}` }, () 
   });
 
   test("a renamed file stays the same one when its copy took long", async () => {
-    assert.equal(await isSameAfter("slow", postdate), true);
+    assert.equal(await isSameAfter("slow", postdate, 120_000), true);
   });
 });
