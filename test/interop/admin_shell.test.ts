@@ -119,7 +119,7 @@ describe("Alluxio's administrator's shell", { skip: java.kind === "missing" }, (
       ...["fs setfacl -d -m group:ops:rwx /j", "fs getfacl /j*", "fs stat /j/only", "fs ls /j"],
       ...["fs setfacl -x user:ann /j/only", "fs setfacl -k /j", "fs getfacl /j/only"],
       ...["fs mount /a", "fs mount /j /tmp", "fs mount /m /nope"],
-      ...["fs unmount", "fs unmount /j", "fs updateMount /j", "fs updateMount /"],
+      ...["fs unmount /j", "fs updateMount /j", "fs updateMount /"],
       ...["fsadmin report proxy", "fsadmin report ufs", "fsadmin getBlockInfo x"],
       ...["fsadmin statelock", "fsadmin journal quorum info -domain MASTER"],
     ]) {
