@@ -9,12 +9,13 @@ import { isRestoredAhead } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { isRegularFile } from "../../model/posix/attributes.ts";
+import type { StoreFact } from "./ufs_facts.ts";
 
 /** The answer of a store for one name. */
 export type Finding = {
   readonly name: string;
   /** Null when the store has nothing there that the namespace can show. */
-  readonly fact: UfsFact | null;
+  readonly fact: StoreFact | null;
   /** True: it replaces nothing, since the name had no stored inode when the listing began. */
   readonly onlyAdds?: boolean;
   /** See moved_objects.ts. */

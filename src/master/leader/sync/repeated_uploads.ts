@@ -19,7 +19,7 @@ export async function withRepeatedUploads(
   const olderFile = ({ name, fact, onlyAdds }: Finding, offsetMs: number) => {
     const file = fact?.isDirectory === false && onlyAdds !== true ? view.child(id, name) : null;
     if (file === null || file.ufsFingerprint !== fact?.fingerprint) return null;
-    if (fact.lastModifiedMs <= (file.extras?.storedMs ?? Infinity)) return null;
+    if (fact.isUndated || fact.lastModifiedMs <= (file.extras?.storedMs ?? Infinity)) return null;
     return fact.lastModifiedMs > (storedUntilMs(view, file, offsetMs) ?? Infinity) ? file : null;
   };
   if (!findings.some((finding) => olderFile(finding, 0))) return findings;

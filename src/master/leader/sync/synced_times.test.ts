@@ -67,6 +67,16 @@ test("a new object moves the times of a directory in which a write was abandoned
   assert.deepEqual((await statusOf("/d")).mtime, synced);
 });
 
+test("an object without a time is not taken for a new upload", async () => {
+  const { pass, sync, statusOf } = await setUp();
+  s3.objects.set("d/undated", { bytes: Buffer.from("bytes"), maker: undefined });
+  await sync();
+  const { id } = await statusOf("/d/undated");
+  pass();
+  await sync();
+  assert.equal((await statusOf("/d/undated")).id, id);
+});
+
 const ENTRIES = {
   "a new object": () => s3.put("d/g", "new"),
   "a new directory": () => s3.put("d/e/g", "new"),

@@ -59,6 +59,9 @@ export async function reachable(
   return [...found.values()];
 }
 
+/** `isUndated`: the store gives a file no time, so it has that of its observation. */
+export type StoreFact = UfsFact & { readonly isUndated?: true };
+
 /**
  * Null when no path can have the name, or no file the size.
  * @param nowMs time of what its store gives none: times to live count from it
@@ -67,7 +70,7 @@ export function factOf(
   status: UfsStatus,
   mount: Pick<MountRow, "isShared" | "path">,
   { blockSizeBytes, nowMs }: { readonly blockSizeBytes: number; readonly nowMs: number },
-): UfsFact | null {
+): StoreFact | null {
   const { name, isDirectory, owner, group, fingerprint } = status;
   const lengthBytes = isDirectory ? 0 : status.lengthBytes;
   // Programs set times in wrong units, and some stores keep them.
@@ -83,6 +86,7 @@ export function factOf(
     group: group.slice(0, LINE_MAX),
     mode: modeUnder(mount, status.mode) & 0o777,
     fingerprint: fingerprint.slice(0, LINE_MAX),
+    ...(!isDirectory && lastModifiedMs !== modifiedMs && { isUndated: true }),
     ...(status.linkTarget && { linkTarget: status.linkTarget }),
   };
 }
