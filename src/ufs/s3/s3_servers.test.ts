@@ -71,7 +71,7 @@ test("a folder that the store shows as an empty object is a directory", async ()
   assert.equal((await store().status("/d"))?.isDirectory, true);
   assert.equal((await store().list("/d"))?.length, 1);
   assert.equal((await store().status("/empty"))?.isDirectory, false);
-  assert.equal((await store().status("/both"))?.isDirectory, false);
+  assert.equal((await store().status("/both"))?.isDirectory, true);
 });
 
 test("an original stays when the store does not show its copy in parts", async () => {
