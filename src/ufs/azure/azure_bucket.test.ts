@@ -29,7 +29,8 @@ let closed = "";
 let refusal: readonly [status: number, code: string] | null = null;
 
 function store(name: string, blob: Partial<Blob> = {}): void {
-  const plain = { bytes: Buffer.from(name), notes: {}, copyStatus: "success" };
+  const bytes = Buffer.from(blob.notes === FOLDER ? "" : name);
+  const plain = { bytes, notes: {}, copyStatus: "success" };
   blobs.set(name, { ...plain, ...blob, etag: `e${++count}` });
 }
 
