@@ -133,8 +133,9 @@ test("ReplicatedJournal applies known committed entries after a restart, without
 test("a leader serves only after its opening command is applied, also with a member down", async () => {
   const cluster = await Cluster.make(3);
   await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
-  await until("all are founders", () =>
-    cluster.nodes.every(({ events }) => events.some(({ kind }) => kind === "identitySettled"))
+  // A node in this process that is killed earlier would go on creating its log.
+  await until("all have opened their logs", () =>
+    cluster.nodes.every(({ events }) => events.some(({ kind }) => kind === "roleChanged"))
       ? true
       : undefined,
   );
