@@ -354,7 +354,7 @@ export class FileWrites {
         options,
       );
     const { lease, renewal } = held;
-    if (renewal !== null) renewal.hasSpareBlock = false;
+    if (renewal !== null) renewal.isClosed = true;
     const receipt = this.#lacksReceipt(lease, options)
       ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
       : forwarded;

@@ -43,6 +43,8 @@ export type Renewal = {
   peer?: string | undefined;
   /** The block that came with the file has not been handed out yet. */
   hasSpareBlock: boolean;
+  /** The holder has tried to complete its file, and so takes no more blocks. */
+  isClosed?: true;
   /** From the holder's last attempt to publish. */
   staged: Staged | null;
 };
@@ -97,7 +99,11 @@ export class LeaseKeeper {
 
   /** Whether a holder that caches its file has neither asked for a block nor closed it. */
   awaitsFirstBlock(fileId: InodeId): boolean {
-    return this.#renewals.get(fileId)?.hasSpareBlock === true;
+    return this.#renewals.get(fileId)?.hasSpareBlock === true && !this.isClosed(fileId);
+  }
+
+  isClosed(fileId: InodeId): boolean {
+    return this.#renewals.get(fileId)?.isClosed === true;
   }
 
   /** The bytes of a small object, which are not journaled. */

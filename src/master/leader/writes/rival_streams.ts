@@ -33,7 +33,7 @@ import type { LeaseKeeper } from "./lease_keeper.ts";
 export type FindBlock = (blockId: BlockId) => Promise<boolean>;
 
 type Parts = Pick<LeaderParts, "state" | "proposer"> & {
-  readonly leases: Pick<LeaseKeeper, "awaitsFirstBlock" | "discardStaged">;
+  readonly leases: Pick<LeaseKeeper, "awaitsFirstBlock" | "isClosed" | "discardStaged">;
   readonly findBlock: FindBlock | undefined;
 };
 
@@ -55,6 +55,7 @@ export class RivalStreams {
   }
 
   async #hasOpenBlock({ fileId }: Lease): Promise<boolean> {
+    if (this.#parts.leases.isClosed(fileId)) return false;
     return (await this.#parts.findBlock?.(blockIdOf(containerIdOf(fileId), 0))) === true;
   }
 
