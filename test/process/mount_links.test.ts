@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { link, lstat, readlink, symlink, unlink } from "node:fs/promises";
+import { link, lstat, readlink, symlink, unlink, writeFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -38,6 +38,15 @@ describe("links and special files on a mount", { skip: reasonNotToMount() }, () 
     await file.write("ted");
     await file.close();
     assert.deepEqual([(await lstat(at("/final"))).nlink, await text("/final")], [1, "committed"]);
+  });
+
+  test("a file is truncated by either of its names", async () => {
+    await writeFile(at("/one"), "linked");
+    await link(at("/one"), at("/two"));
+    // Node would open the file, and truncate its descriptor.
+    const script = "import os; os.truncate('one', 5); os.truncate('two', 4)";
+    execFileSync("python3", ["-c", script], { cwd: at("/") });
+    assert.deepEqual([await text("/one"), await text("/two")], ["link", "link"]);
   });
 
   test("a process acts with its own groups, and makes a FIFO in a setgid directory", async () => {

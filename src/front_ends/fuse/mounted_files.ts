@@ -286,6 +286,10 @@ export class MountedFiles {
         return this.#setLock(unique, operation);
       case "releaseDirectory":
         return this.#directories.release(operation.handle);
+      case "getXattr":
+        // The kernel asks for `security.capability` within a write, truncate or chown, so this is
+        // not the end of a repeated call. After this error, ls stops asking for its own.
+        return isSupportedXattr(operation.name) ? this.#answerAsCaller(request) : "EOPNOTSUPP";
       case "unknown":
         return "ENOSYS"; // Python sends an ioctl with each open
       case "destroy":
@@ -391,8 +395,6 @@ export class MountedFiles {
       case "listXattr":
         return sized(unique, this.#xattrs.list(actor, node), operation.lengthBytes);
       case "getXattr":
-        // The kernel asks for one before each write. After this error, ls stops asking for its own.
-        if (!isSupportedXattr(operation.name)) return "EOPNOTSUPP";
         return sized(unique, this.#xattrs.get(actor, node, operation.name), operation.lengthBytes);
       case "setXattr":
         return this.#xattrs.set(actor, node, operation);
