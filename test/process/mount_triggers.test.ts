@@ -113,3 +113,38 @@ describe("what publishes an open file", { skip: reasonNotToMount() }, () => {
     assert.equal(await text(log.path), "oldnew");
   });
 });
+
+describe("a mount whose own user is no superuser", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-Dalluxio.security.login.username=ann"], 1, {
+    definitions: ["alluxio.master.security.impersonation.ann.users=*"],
+  });
+
+  /** Another user writes the file, while root runs a script. */
+  async function statusAfter(flags: string, name: string, script: string) {
+    const cwd = mounted.at("/");
+    const program = `const file = fs.openSync("${name}", "${flags}");
+      fs.writeSync(file, "new");
+      console.log();
+      process.stdin.resume().on("end", () => fs.closeSync(file));`;
+    const setUser = `process.setgid(${NOBODY.gid}); process.setuid(${NOBODY.uid});`;
+    const writer = spawn(process.execPath, ["-e", setUser + program], { cwd });
+    await once(writer.stdout, "data");
+    await promisify(execFile)("sh", ["-ec", script], { cwd }).finally(() => writer.stdin.end());
+    assert.deepEqual(await once(writer, "close"), [0, null]);
+    assert.equal(await mounted.text(`/${name}`), "new");
+    return mounted.files.getStatus(`/${name}`);
+  }
+
+  for (const [kind, flags] of Object.entries(KINDS))
+    test(`the owner's time is set with another user's ${kind}`, AS_ROOT, async () => {
+      await mounted.files.writeFile(`/${kind}`, "old", { mode: 0o666 });
+      const { mtime } = await statusAfter(flags, kind, `touch -d @5 ${kind}`);
+      assert.equal(mtime.seconds, 5);
+    });
+
+  test("and with a new file that was given away", AS_ROOT, async () => {
+    await mounted.files.posix.setAttributes("/", { mode: 0o777 });
+    const { mtime, owner } = await statusAfter("w", "given", "chown 0 given; touch -d @5 given");
+    assert.deepEqual([mtime.seconds, owner], [5, "root"]);
+  });
+});

@@ -249,7 +249,7 @@ export class Tree {
     if (atime === "now" && mtime === "now" && actor.identity.user !== status.owner)
       await this.access(actor, node, WRITE);
     else await this.#set(actor, node, { atime, ...rights });
-    const isKept = await this.#files.setTimes(node, { atime, mtime });
+    const isKept = await this.#files.setTimes(actor, node, { atime, mtime });
     return isKept ? this.#view.recent(actor, node) : this.#set(actor, node, attributes);
   }
 

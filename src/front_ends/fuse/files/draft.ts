@@ -69,6 +69,8 @@ export class Draft {
   overwriteCount = 0;
   /** What the commit sets: times, and for a new file also mode and owner. */
   attributes: NewAttributes | undefined;
+  /** The user who has set `attributes`, unless that is the author, who may lack the right. */
+  #setter: Identity | undefined;
   #state: DraftState;
   readonly author: Identity;
   readonly extents: Extents;
@@ -275,6 +277,7 @@ export class Draft {
     const empty = new Draft(this.#parts, this.#node, this.author, this.#state);
     empty.#versions.fence = this.#versions.fence;
     empty.attributes = this.attributes;
+    empty.#setter = this.#setter;
     return empty.commit(base, options).finally(() => {
       this.#state = { kind: "patch", order: "random" };
       this.attributes = undefined;
@@ -289,17 +292,20 @@ export class Draft {
     if (state.kind !== "new" || state.creation !== null) return false;
     const leaderMs = Math.max(state.upload.leaderMs, changedMsOf(known));
     this.attributes = withDeferred(this.attributes, change, leaderMs);
+    this.#setter = undefined;
     this.changed = instantOf(Date.now());
     return true;
   }
 
-  setTimes(times: PosixAttributes, known: FileStatus): void {
+  setTimes(caller: Identity, times: PosixAttributes, known: FileStatus): void {
+    const isTouch = times.atime === "now" && times.mtime === "now";
     this.changed = instantOf(Date.now());
     // Only the owner's commit may set instants, and any commit moves the mtime.
-    if (times.atime === "now" && times.mtime === "now" && this.author.user !== known.owner) {
+    if (isTouch && this.author.user !== known.owner) {
       this.modified = this.changed;
       this.attributes &&= { ...this.attributes, atime: undefined, mtime: undefined };
     } else if (!this.defer(times, known)) this.attributes = merged(times, this.attributes);
+    this.#setter = isTouch || caller.key === this.author.key ? undefined : caller;
   }
 
   get defersRights(): boolean {
@@ -320,17 +326,17 @@ export class Draft {
 
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
-    const { attributes } = this;
+    const [{ attributes }, setter] = [this, this.#setter];
     const first = this.#upload?.isNamed ? this.#upload : null;
     // Its publication takes none, and the masters order only those that reach an open file.
     if (first?.isStoredFirst)
-      await this.#versions.setAttributes(base, attributes).catch(ignoring());
+      await this.#versions.setAttributes(base, attributes, setter).catch(ignoring());
     if (this.stream !== null) await this.#finishStream(this.stream);
     const committed = await this.#commitContent(base, options);
     if (first?.isReplaced) return committed; // they are not for the next version
     return {
       ...committed,
-      status: await this.#versions.setAttributes(committed.status, attributes),
+      status: await this.#versions.setAttributes(committed.status, attributes, setter),
     };
   }
 
@@ -376,7 +382,8 @@ export class Draft {
     try {
       if (upload === null) return await versions.write(bytes, this.#staging, { replaced, isEarly });
       if (upload.lengthBytes === 0) await upload.fill(bytes);
-      return await versions.publish(upload, { replaced, isEarly, attributes: this.attributes });
+      const attributes = this.#setter === undefined ? this.attributes : undefined;
+      return await versions.publish(upload, { replaced, isEarly, attributes });
     } catch (refusal) {
       // NOT_FOUND means that others have replaced the file.
       if (!mayBeRefusal(refusal) || isOvertaken(refusal) || upload?.isStreamed === false)
@@ -423,8 +430,8 @@ export class Draft {
     );
     const { author, fence } = this.#versions;
     const parts = { buffer: this.extents.save(), leased, creation: this.#creation?.saved };
-    const { modified, attributes } = this;
-    return writeDraft({ ...this.#state, ...parts, author, fence, modified, attributes });
+    const [{ modified, attributes }, setter] = [this, this.#setter];
+    return writeDraft({ ...this.#state, ...parts, author, fence, modified, attributes, setter });
   }
 
   async restore(saved: SavedDraft): Promise<void> {
@@ -439,6 +446,7 @@ export class Draft {
     this.modified = saved.modified;
     this.changed = saved.modified;
     this.attributes = saved.attributes;
+    this.#setter = saved.setter;
     this.#versions.fence = saved.fence;
   }
 

@@ -98,8 +98,8 @@ test("a touch leaves no instants to the commit of a writer who is not the owner"
   const file = await cluster.create();
   await file.commit();
   await write(file, 0, Buffer.from("new"));
-  await file.setTimes({ mtime: { seconds: 5, nanoseconds: 0 } });
-  await file.setTimes({ atime: "now", mtime: "now" });
+  await file.setTimes(cluster.writer.identity, { mtime: { seconds: 5, nanoseconds: 0 } });
+  await file.setTimes(cluster.writer.identity, { atime: "now", mtime: "now" });
   const setAttributes = t.mock.method(cluster.writer.client.files.posix, "setAttributes");
   await file.commit();
   assert.equal(setAttributes.mock.callCount(), 0);

@@ -380,9 +380,9 @@ export class OpenFile implements OpenVersion {
    * Leaves times to the commit, which would overwrite them. The caller has the right to set them.
    * @returns false if nothing is uncommitted
    */
-  setTimes(times: PosixAttributes): Promise<boolean> {
+  setTimes(caller: Identity, times: PosixAttributes): Promise<boolean> {
     return this.inTurn(async () => {
-      this.#draft?.setTimes(times, this.status);
+      this.#draft?.setTimes(caller, times, this.status);
       return this.#draft !== null;
     });
   }

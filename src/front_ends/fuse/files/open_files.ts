@@ -606,8 +606,8 @@ export class OpenFiles {
   }
 
   /** See `OpenFile.setTimes`. */
-  async setTimes(node: Node, times: PosixAttributes): Promise<boolean> {
-    return (await this.#byNode.get(node.id)?.file.setTimes(times)) ?? false;
+  async setTimes({ identity }: Actor, node: Node, times: PosixAttributes): Promise<boolean> {
+    return (await this.#byNode.get(node.id)?.file.setTimes(identity, times)) ?? false;
   }
 
   /** Whether another process than the caller is in the middle of writing a file. */

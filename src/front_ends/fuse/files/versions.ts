@@ -189,23 +189,26 @@ export class Versions {
   }
 
   /** Does nothing if the file has them. @returns its status then */
-  async setAttributes(status: FileStatus, wanted?: NewAttributes): Promise<FileStatus> {
+  async setAttributes(
+    status: FileStatus,
+    wanted?: NewAttributes,
+    setter = this.author,
+  ): Promise<FileStatus> {
     if (wanted === undefined || hasAttributes(status, wanted)) return status;
-    return this.#set(wanted);
+    return this.#set(setter, wanted);
   }
 
   /** Moves the times of an empty file that was truncated. */
   async touch(base: FileStatus): Promise<Committed> {
     // On a file that others are still creating, the time would outlast their writes.
     if (!base.isCompleted) return { status: base, isMerged: false };
-    const status = await this.#set({ atime: "now", mtime: "now" });
+    const status = await this.#set(this.author, { atime: "now", mtime: "now" });
     return { status, isMerged: !isSameVersion(status, base) };
   }
 
-  /** Another user than the author may have set the times. */
-  #set(wanted: PosixAttributes): Promise<FileStatus> {
+  #set(setter: Identity, wanted: PosixAttributes): Promise<FileStatus> {
     const { cluster, address } = this.#view;
-    return cluster.asOpener(this.author, (identity) =>
+    return cluster.asOpener(setter, (identity) =>
       address.byIdentity(identity, this.#node, (files, path) =>
         files.posix.setAttributes(path, wanted),
       ),

@@ -57,6 +57,8 @@ export type SavedDraft = {
   /** The leased bytes. */
   readonly extents?: readonly ExtentOf<SavedLease>[];
   readonly attributes?: NewAttributes;
+  /** The user who has set them, if it is not the author. */
+  readonly setter?: Identity;
 };
 
 export type FileRow = {

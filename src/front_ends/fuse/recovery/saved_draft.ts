@@ -5,12 +5,14 @@
 import type { NewAttributes } from "../../../base/common/posix.ts";
 import { localExtent } from "../files/extents.ts";
 import type { DraftFacts, Order } from "../files/publication.ts";
+import type { Identity } from "../host/identities.ts";
 import type { ExtentOf, FileRow, SavedDraft, SavedLease } from "./rows.ts";
 
 type DraftImage = Pick<SavedDraft, "author" | "fence" | "modified" | "buffer" | "creation"> &
   Pick<DraftFacts, "kind" | "order"> & {
     readonly leased: readonly ExtentOf<SavedLease>[];
     readonly attributes?: NewAttributes | undefined;
+    readonly setter?: Identity | undefined;
   };
 
 export function writeDraft(draft: DraftImage): SavedDraft {
@@ -24,6 +26,7 @@ export function writeDraft(draft: DraftImage): SavedDraft {
     hasOverwritten: order === "overwriting",
     buffer: hidesCommitted ? { ...buffer, truncatedBytes: 0 } : buffer,
     ...(attributes && { attributes }),
+    ...(draft.setter && { setter: draft.setter }),
   };
 }
 
