@@ -21,7 +21,7 @@ export type UfsStatus = {
   readonly lastModifiedMs: number;
   readonly owner: string;
   readonly group: string;
-  /** Posix bits, 0 to 0o777. */
+  /** Posix bits, 0 to 0o777, and the sticky bit of a directory. */
   readonly mode: number;
   /**
    * Changes whenever the content may have changed. An etag, or time of change, length and inode.
@@ -366,6 +366,7 @@ export type Capabilities = {
   readonly headers?: Headers;
   readonly root?: RootFolder;
   readonly disks?: Disks;
+  readonly access?: Access;
   readonly writeBack?: WriteBack;
   readonly blocks?: Blocks;
 };
@@ -505,6 +506,15 @@ export interface Disks {
   isLinkOutOf(path: string, directory: string): Promise<boolean>;
   /** Whether a directory has a symbolic link at any depth. */
   holdsLink(path: string): Promise<boolean>;
+}
+
+/** `closedBits`: the permissions of `mode` that the folders above the root deny. */
+export type RootMode = { readonly mode: number; readonly closedBits: number };
+
+/** Folders outside of the store decide who may reach it. */
+export interface Access {
+  /** Null when the store's folder is gone. */
+  rootMode(): Promise<RootMode | null>;
 }
 
 /** The store shows changes before they are durable. */

@@ -53,6 +53,12 @@ test("one command serves a folder, and repeating it changes the options", async 
   if (canMount) assert.equal(await readFile(join(folder, "a"), "utf8"), "first");
   assert.deepEqual(await readdir(store), ["a"]);
 
+  const modeOfStore = async () => (await cluster.cli("fs", "ls", "-d", `/${name}`)).stdout;
+  assert.match(await modeOfStore(), /^drwx------/);
+  assert.equal(await serve("--shared"), name);
+  assert.match(await modeOfStore(), /^drwxr-xr-x/);
+  if (canMount) assert.equal(await readFile(join(folder, "a"), "utf8"), "first");
+
   assert.equal(await serve("--refresh", "0", "--readonly"), name);
   await writeFile(join(store, "a"), "the second");
   assert.equal(await bucket.readSmall("a"), "the second");

@@ -71,6 +71,10 @@ export const UfsKeys = {
     scope: "SERVER",
     doc: "Owner of the files and directories that are loaded from an object store; unset: the user of the master's process",
   }),
+  sharedReading: keySpec("rockpool.underfs.shared.reading.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "Only as an option of a mount: other users may enter it, and change nothing that is loaded from it. They may read all files of a bucket, and those of other stores that their modes allow",
+  }),
   s3Endpoint: unsetKeySpec(`${S3}.endpoint`, STRING, {
     scope: "SERVER",
     doc: "URL of a store that speaks S3's protocol; unset: Amazon's",

@@ -92,6 +92,7 @@ import {
 } from "./restore.ts";
 import { checkGuard, checkSetLock, endSession, openSession, setLock } from "./session.ts";
 import { checkSetAcl, setAcl } from "./set_acl.ts";
+import { restrictModes } from "./store_modes.ts";
 import {
   fileStaged,
   filesCopied,
@@ -243,6 +244,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   restoreBegin: checked(checkRestoreBegin, restoreBegin),
   restoreEnd: checked(checkRestoreEnd, restoreEnd),
   restoreRows: planned(checkRestoreRows, restoreRows),
+  restrictModes: unchecked(restrictModes),
   resume: unchecked(resume),
   revokeLease: planned(checkRevokeLease, revokeLease),
   schedulePersist: planned(checkSchedulePersist, schedulePersist),

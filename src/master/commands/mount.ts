@@ -27,6 +27,7 @@ import {
 } from "./context.ts";
 import { addDirectory } from "./create.ts";
 import { detach } from "./remove.ts";
+import { withStickyOfStore } from "./store_modes.ts";
 
 /** Number of rows that are read at once. */
 const PAGE = 1000;
@@ -92,6 +93,8 @@ export function mount(
   const directory = addDirectory(context, parent.id, nameOf(path), mode, {
     ...{ owner, group, isInUfs: true, persistence: "PERSISTED", isListed: false },
   });
+  const sticky = withStickyOfStore(editor.view, directory, mode);
+  if (sticky !== directory) editor.put(sticky);
   // Taken after the directory's id, so that it never equals the id of the root mount.
   const mountId = Number(editor.takeContainerId());
   editor.putMount({ mountId, path, ufsUri, isReadOnly, isShared, properties });

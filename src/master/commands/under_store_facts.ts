@@ -41,6 +41,7 @@ import {
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
 import { restartOvertakenCopies } from "./posix/name_copies.ts";
+import { withStickyOfStore } from "./store_modes.ts";
 import { keepIfInUse } from "./store_ops/emptied_directories.ts";
 import { blockerOf, isReserved } from "./store_ops/footprint.ts";
 
@@ -187,7 +188,9 @@ function loadChild(
   }
   const parent = editor.directory(parentId);
   const plain = inodeOf(editor.takeContainerId(), parent, fact, blockSizeBytes);
-  const found = fact.linkTarget ? asLink(plain, fact.linkTarget) : plain;
+  const found = fact.linkTarget
+    ? asLink(plain, fact.linkTarget)
+    : withStickyOfStore(editor.view, plain, fact.mode);
   const isPinned = parent.isPinned || former?.isPinned === true;
   const media = parent.isPinned ? parent.media : (former?.media ?? []);
   // Numbers of copies belong to the name, so a new version of the file keeps them.

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
@@ -40,6 +40,7 @@ import {
 } from "../namespace/master_fixture.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-namespace-"));
+chmodSync(folder, 0o755); // or no store in it would be open to other users
 after(() => rmSync(folder, { recursive: true, force: true }));
 let made = 0;
 const accounts = new Accounts();

@@ -23,6 +23,7 @@ const ABANDONED_FIXTURE = "test/fixtures/commands-abandoned-v1.bin";
 const WRITER_FIXTURE = "test/fixtures/commands-writer-v1.bin";
 const SKIP_FIXTURE = "test/fixtures/commands-skip-v1.bin";
 const SUSPEND_FIXTURE = "test/fixtures/commands-suspend-v1.bin";
+const MODES_FIXTURE = "test/fixtures/commands-modes-v1.bin";
 const SEEN_FIXTURE = "test/fixtures/commands-seen-v1.bin";
 const QUOTA_FIXTURE = "test/fixtures/commands-quota-v1.bin";
 const TOKENS_FIXTURE = "test/fixtures/commands-tokens-v1.bin";
@@ -316,6 +317,11 @@ const SUSPEND_COMMANDS: readonly Command[] = [
   { kind: "resume" },
 ];
 
+/** Command added for modes that change in a store; never change it. */
+const MODES_COMMANDS: readonly Command[] = [
+  { kind: "restrictModes", inodes: [{ id: 7n as InodeId, mode: 0o777, storeMode: 0o1770 }] },
+];
+
 /** Command added with the end of a restore in one step; never change it. */
 const RESTORED_COMMANDS: readonly Command[] = [
   { kind: "endRestore", nextContainerId: 2 ** 33, refusal: "It was under way" },
@@ -436,6 +442,7 @@ const FILES = [
   [MEDIA_FIXTURE, entriesOf(MEDIA_COMMANDS)],
   [SKIP_FIXTURE, entriesOf(SKIP_COMMANDS)],
   [SUSPEND_FIXTURE, entriesOf(SUSPEND_COMMANDS)],
+  [MODES_FIXTURE, entriesOf(MODES_COMMANDS)],
   [SEEN_FIXTURE, entriesOf(SEEN_COMMANDS)],
   [INSTEAD_FIXTURE, entriesOf(INSTEAD_COMMANDS)],
   [TOKENS_FIXTURE, entriesOf(TOKENS_COMMANDS)],

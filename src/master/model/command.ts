@@ -411,6 +411,11 @@ const command = union({
   /** Holds back what metadata that is older than the stores would do to them (suspension.ts). */
   suspend: [104, struct({ throughMs: uint, belowContainerId: uint, holdsMounts: bool })],
   resume: [105, struct({})],
+  /** Takes from inodes that still have `mode` what their mode in the store denies. */
+  restrictModes: [
+    112,
+    struct({ inodes: list(struct({ id: inodeId, mode: uint, storeMode: uint })) }),
+  ],
   /** Lets a user log in with the token that has this SHA-256 (login_token.ts). */
   addToken: [
     48,

@@ -8,7 +8,11 @@
  */
 import type { Command } from "./command.ts";
 
-const LEVELS: Readonly<Partial<Record<Command["kind"], number>>> = { suspend: 17, resume: 17 };
+const LEVELS: Readonly<Partial<Record<Command["kind"], number>>> = {
+  suspend: 17,
+  resume: 17,
+  restrictModes: 17,
+};
 
 /** 0 for a command that every master beside this one can decode. */
 export function minimumRules(command: Command): number {

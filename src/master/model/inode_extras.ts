@@ -43,6 +43,8 @@ const FIELDS = {
   isInUse: [10, bool],
   /** See commands/posix/deferred_changes.ts. */
   setMs: [19, attributeTimes],
+  /** The directory gets its sticky bit again when it is loaded anew. */
+  isStickyInStore: [24, bool],
 } as const;
 
 type Name = keyof typeof FIELDS;

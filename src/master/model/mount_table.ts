@@ -63,19 +63,6 @@ export function shownProperties({ properties }: MountRow): ReadonlyMap<string, s
   );
 }
 
-/**
- * The mode that an inode of a store gets in the namespace. In a shared mount, group and others get
- * the owner's permissions.
- */
-export function modeUnder(
-  { isShared, path }: Pick<MountRow, "isShared" | "path">,
-  mode: number,
-): number {
-  // The root is shared by default, but keeps the modes of its store, since they control who may
-  // read what.
-  return isShared && path !== "/" ? mode | ((mode >> 6) & 0o7) : mode;
-}
-
 export class MountTable {
   readonly rows: readonly MountRow[];
   /** Those that take no changes until the cluster is resumed (suspension.ts). */

@@ -89,6 +89,8 @@ export const SINCE = {
   objectLocks: 17,
   /** A streamed file of Alluxio's client drops its blocks if more were handed out than it has. */
   surplusBlocks: 17,
+  /** Directories get the sticky bit of their store, and a sync restricts modes. */
+  storeModes: 17,
 } as const;
 
 /** Whether commands are applied only after their under store has changed. */

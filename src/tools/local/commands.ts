@@ -87,6 +87,7 @@ Options
   --endpoint URL     its S3 server, if not Amazon's; keys and region come from the AWS settings
   --no-sign-request  read a public bucket without your keys
   --readonly         refuse changes to that store
+  --shared           let other accounts read it, but not write; a folder's private files stay so
   --refresh T        how soon changes of others in that store show (${DEFAULT_REFRESH}); -1: never
   --negative-cache   their new files may take as long, which saves a lookup for each of yours
   --mount FOLDER     run, start: show that store, or else the cluster, in a folder

@@ -32,7 +32,7 @@ import {
   directoryNameOf,
   keptOptions,
   type MountRow,
-  mountOptions,
+  mountCommand,
   type ServedStore,
   type ServingPlan,
 } from "./serving_plan.ts";
@@ -164,17 +164,9 @@ async function mountStore(
   const path = known?.path ?? freePath(directoryNameOf(store.uri), mounts);
   const findings = known === undefined ? await check?.() : undefined;
   const added = findings === undefined ? [] : [...findings.properties, ...sudoOwner(store)];
-  const options = mountOptions(
-    { ...store, properties: new Map([...store.properties, ...added]) },
-    known,
-  );
-  if (options !== null)
-    await run(
-      "fs",
-      ...(known === undefined
-        ? ["mount", ...options, path, store.uri]
-        : ["updateMount", ...options, path]),
-    );
+  const properties = new Map([...store.properties, ...added]);
+  const command = mountCommand({ ...store, properties }, path, known);
+  if (command !== null) await run("fs", ...command);
   await setPathDefaults(run, store, path, known !== undefined);
   return {
     path,

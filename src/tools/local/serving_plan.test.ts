@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { directoryNameOf, keptOptions, mountOptions, planServing } from "./serving_plan.ts";
+import {
+  directoryNameOf,
+  keptOptions,
+  mountCommand,
+  mountOptions,
+  planServing,
+} from "./serving_plan.ts";
 
 const PLACE = { cwd: "/home/ann", clusterDir: "/home/ann/data", variables: {} };
 
@@ -72,4 +78,22 @@ test("the mount keeps the store's options of one start for later ones, but no ke
   assert.deepEqual(keptOptions(first, known), []);
   assert.deepEqual(mountOptions(storeWith(`${MODE}=0700`), known), ["--option", `${MODE}=0700`]);
   assert.equal(mountOptions(first, { ...mount, properties: { "s3a.secretKey": "******" } }), null);
+});
+
+test("--shared loads a served store anew, and later starts keep it", () => {
+  const SHARED = "rockpool.underfs.shared.reading.enabled";
+  const storeWith = (given: { shared?: boolean; readonly?: boolean }) =>
+    planServing({ store: "/srv/lake", ...given }, PLACE)?.store ?? assert.fail();
+  const mount = { path: "/lake", ufsUri: "/srv/lake", isReadOnly: false, isShared: false };
+  const option = ["--option", `${SHARED}=true`];
+  assert.deepEqual(
+    mountCommand(storeWith({ shared: true }), "/lake", { ...mount, properties: {} }),
+    ["mount", "--remount", ...option, "/lake", "/srv/lake"],
+  );
+  const shared = { ...mount, properties: { [SHARED]: "true" } };
+  assert.equal(mountCommand(storeWith({ shared: true }), "/lake", shared), null);
+  assert.deepEqual(mountCommand(storeWith({ readonly: true }), "/lake", shared), [
+    ...["updateMount", ...option, "--readonly", "/lake"],
+  ]);
+  assert.throws(() => planServing({ shared: true }, PLACE), /--shared needs --store/);
 });

@@ -18,6 +18,7 @@ export const SERVING_OPTIONS = {
   endpoint: { type: "string" },
   "no-sign-request": { type: "boolean" },
   readonly: { type: "boolean" },
+  shared: { type: "boolean" },
   refresh: { type: "string" },
   "negative-cache": { type: "boolean" },
   mount: { type: "string" },
@@ -28,6 +29,7 @@ type Given = {
   readonly endpoint?: string | undefined;
   readonly "no-sign-request"?: boolean | undefined;
   readonly readonly?: boolean | undefined;
+  readonly shared?: boolean | undefined;
   readonly refresh?: string | undefined;
   readonly "negative-cache"?: boolean | undefined;
   readonly mount?: string | undefined;
@@ -109,6 +111,7 @@ function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): Ser
       "endpoint",
       "no-sign-request",
       "readonly",
+      "shared",
       "refresh",
       "negative-cache",
     ] as const)
@@ -124,6 +127,7 @@ function storeOf(given: Given, { cwd, variables, definitions = [] }: Place): Ser
     given.endpoint ?? (variables["AWS_ENDPOINT_URL_S3"] || variables["AWS_ENDPOINT_URL"] || null);
   const properties = new Map(isS3 && endpoint !== null ? endpointProperties(endpoint) : []);
   if (given["no-sign-request"] === true) properties.set(UfsKeys.s3Anonymous.key, "true");
+  if (given.shared === true) properties.set(UfsKeys.sharedReading.key, "true");
   return {
     uri: /^[a-z][a-z0-9+.-]*:\//i.test(store) ? store : resolve(cwd, store),
     properties,
@@ -162,6 +166,23 @@ export function keptOptions(store: ServedStore, known: MountRow | undefined): re
     .filter(isPublicOption)
     .filter(([key]) => !store.properties.has(key) && store.defined?.has(key) !== true)
     .map((option) => option.join("="));
+}
+
+/** The command that applies options to a mount, or makes it. */
+export function mountCommand(
+  store: ServedStore,
+  path: string,
+  known?: MountRow,
+): readonly string[] | null {
+  const options = mountOptions(store, known);
+  if (options === null) return null;
+  if (known === undefined) return ["mount", ...options, path, store.uri];
+  const { key } = UfsKeys.sharedReading;
+  const wanted = store.properties.get(key) ?? store.defined?.get(key) ?? known.properties[key];
+  // Files get their modes when they are loaded, so they must be loaded again.
+  return wanted === known.properties[key]
+    ? ["updateMount", ...options, path]
+    : ["mount", "--remount", ...options, path, known.ufsUri];
 }
 
 /**

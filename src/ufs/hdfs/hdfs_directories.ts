@@ -89,7 +89,7 @@ export class HdfsDirectories {
     for (let at = path; at.length > this.#root.length;) {
       at = at.slice(0, at.lastIndexOf("/"));
       const found = await this.#find(at);
-      if (found !== null) return found.mode;
+      if (found !== null) return found.mode & 0o777;
     }
     return 0o755;
   }

@@ -2,10 +2,11 @@
  * Reads the `FileStatus` of WebHDFS.
  * @module
  */
+import { STICKY } from "../../base/common/posix.ts";
 import type { UfsStatus } from "../under_file_system.ts";
 import { objectOf } from "./webhdfs_client.ts";
 
-export type HdfsStatus = UfsStatus & { readonly fileId: number; readonly stickyBit: number };
+export type HdfsStatus = UfsStatus & { readonly fileId: number };
 
 export function statusOf(name: string, value: unknown): HdfsStatus {
   const fields = objectOf(value);
@@ -22,8 +23,7 @@ export function statusOf(name: string, value: unknown): HdfsStatus {
     lastModifiedMs,
     owner: String(fields["owner"] ?? ""),
     group: String(fields["group"] ?? ""),
-    mode: permission & 0o777,
-    stickyBit: permission & 0o1000,
+    mode: permission & (isDirectory ? STICKY | 0o777 : 0o777),
     fingerprint: isDirectory ? "" : `${fileId}-${lastModifiedMs}-${lengthBytes}`,
     fileId,
   };

@@ -15,6 +15,7 @@
 
 import { randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError, withStatus } from "../../base/common/errors.ts";
+import { STICKY } from "../../base/common/posix.ts";
 import { backgroundTimers } from "../../base/world/node_world.ts";
 import { retryPrepared, sleep } from "../../base/world/waiting.ts";
 import { storeRetries } from "../attempts.ts";
@@ -533,7 +534,8 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   });
 
   async setMode(path: string, mode: number): Promise<void> {
-    const permission = (mode | ((await this.status(path))?.stickyBit ?? 0)).toString(8);
+    const sticky = ((await this.status(path))?.mode ?? 0) & STICKY;
+    const permission = (mode | sticky).toString(8);
     await this.#change(this.#check(path), "SETPERMISSION", { permission });
   }
 

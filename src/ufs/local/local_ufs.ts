@@ -33,6 +33,7 @@ import {
   type KnownDirectory,
   nameTaken,
   othersStay,
+  type RootMode,
   rootStays,
   type TakePiece,
   type UfsConfirming,
@@ -54,6 +55,7 @@ import { Accounts } from "./accounts.ts";
 import { unescaped } from "./escaped_names.ts";
 import { type HeldFolder, HeldNames, holdFolder, holdTogether } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
+import { closedBits, modeOf } from "./local_access.ts";
 import { moveAcross } from "./local_across.ts";
 import { findArrived } from "./local_arrivals.ts";
 import { readClock } from "./local_clock.ts";
@@ -107,6 +109,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     clock: this,
     root: this,
     disks: this,
+    access: this,
     writeBack: this,
   };
   readonly #root: string;
@@ -286,14 +289,20 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return makeFolders(path, check, approve, making);
   }
 
-  /** Stats of a file or folder. For a link, those of its target if that is shown. */
+  /**
+   * Stats of a file or folder. For a link, those of its target if that is shown, without the
+   * permissions that the folders on the way to it deny.
+   */
   async #stats(path: string): Promise<Stats | null> {
     try {
       const stats = await lstat(path);
       if (!stats.isSymbolicLink() || path === this.#root)
         return stats.isSymbolicLink() ? await stat(path) : stats;
       const target = await shownTarget(this.#root, path).catch(nullIfNowhere);
-      return target === null ? stats : await lstat(target);
+      if (target === null) return stats;
+      const found = await lstat(target);
+      found.mode &= ~(await closedBits(target, found, await realpath(dirname(path))));
+      return found;
     } catch (error) {
       if (leadsNowhere(error)) return null;
       throw error;
@@ -313,7 +322,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       lastModifiedMs: Math.trunc(stats.mtimeMs),
       owner,
       group,
-      mode: stats.mode & 0o777,
+      mode: modeOf(stats),
       fingerprint: isDirectory ? "" : versionOf(stats).fingerprint,
     };
   }
@@ -359,6 +368,15 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   realRoot(): Promise<string | null> {
     return this.#inTurn("look at", this.#root, () => realpath(this.#root).catch(nullIfNowhere));
+  }
+
+  rootMode(): Promise<RootMode | null> {
+    const look = async () => {
+      const root = await realpath(this.#root);
+      const stats = await stat(root);
+      return { mode: modeOf(stats), closedBits: await closedBits(root, stats) };
+    };
+    return this.#inTurn("look at", this.#root, () => look().catch(nullIfNowhere));
   }
 
   isLink(path: string): Promise<boolean> {

@@ -2,7 +2,7 @@
  * Turns applied commands into the events of watches.
  * @module
  */
-import { isFileId } from "../../../base/common/ids.ts";
+import { type InodeId, isFileId } from "../../../base/common/ids.ts";
 import { childOf, type Path, parentOf } from "../../../base/common/path.ts";
 import type { Command } from "../../../master/model/command.ts";
 import { type NamespaceView, targetOf } from "../../../master/model/inode_tree.ts";
@@ -10,6 +10,14 @@ import { allLeases, type Lease } from "../../../master/model/lease.ts";
 import type { EdgeChange } from "../ports.ts";
 
 const ROOT = "/" as Path; // a valid one
+
+function attributesChanged(view: NamespaceView, id: InodeId): readonly EdgeChange[] {
+  const path = view.pathOf(id);
+  if (path === null) return [];
+  const changed = { kind: "changed", path, mayMakeParents: false } as const;
+  // The rights of a directory decide what those who watch below it are told.
+  return [isFileId(id) ? changed : { ...changed, reachesBelow: true }];
+}
 
 /**
  * The changes that watchers are notified of after a command.
@@ -84,13 +92,9 @@ export function edgeChanges(command: Command, view: NamespaceView): readonly Edg
     case "setAcl":
     case "setMedia":
     case "setXattr":
-      return command.ids.flatMap((id) => {
-        const path = view.pathOf(id);
-        if (path === null) return [];
-        const changed = change("changed", path);
-        // The rights of a directory decide what those who watch below it are told.
-        return [isFileId(id) ? changed : { ...changed, reachesBelow: true }];
-      });
+      return command.ids.flatMap((id) => attributesChanged(view, id));
+    case "restrictModes":
+      return command.inodes.flatMap(({ id }) => attributesChanged(view, id));
     case "loadedFromUfs":
     case "syncedWithUfs": {
       const path = view.pathOf(command.directoryId);

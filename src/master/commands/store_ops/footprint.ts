@@ -147,6 +147,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "restoreBegin":
     case "restoreEnd":
     case "restoreRows":
+    case "restrictModes":
     case "noteTime":
     case "setAcl":
     case "setFolderQuota":

@@ -61,8 +61,10 @@ function atStake(view: NamespaceView, inode: Inode): string | null {
     return "extended attributes";
   if (hasOwnAcl(view, inode)) return "ACL";
   if (hasOwnTime(inode)) return "modification time";
-  if (inode.kind === "directory")
-    return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
+  if (inode.kind === "directory") {
+    const isSticky = (specialBitsOf(inode) & STICKY) !== 0;
+    return isSticky && inode.extras?.isStickyInStore !== true ? "sticky bit" : null;
+  }
   // The store has a link that is kept in `rockpool.link` as text.
   return inode.extras?.special === undefined && linkTargetOf(inode) ? "symbolic-link flag" : null;
 }

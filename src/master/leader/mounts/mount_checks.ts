@@ -13,7 +13,7 @@ import { type Path, parentOf } from "../../../base/common/path.ts";
 import { canonicalLocation } from "../../../base/common/store_location.ts";
 import { orTimeout, sleep } from "../../../base/world/waiting.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import type { UfsStatus } from "../../../ufs/under_file_system.ts";
+import type { RootMode, UfsStatus } from "../../../ufs/under_file_system.ts";
 import { invalid } from "../../commands/context.ts";
 import { checkUpdateMount, pendingIn } from "../../commands/mount.ts";
 import type { Call, MountOptions, RemoveOptions } from "../../model/api.ts";
@@ -21,8 +21,8 @@ import type { CommandOf } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import { subtree } from "../../model/listing.ts";
-import { modeUnder } from "../../model/mount_table.ts";
 import { checkSuperuser } from "../../model/permissions.ts";
+import { mountPointMode, sharingOf } from "../../model/shared_modes.ts";
 import type { CallParts } from "../call_parts.ts";
 import { checkEvictable, checkUnmountable } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
@@ -65,6 +65,8 @@ function propertiesIn({ properties }: MountOptions): MountRow["properties"] {
     .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
+type Folder = UfsStatus & RootMode;
+
 export class Mounter {
   readonly #parts: CallParts;
 
@@ -81,14 +83,15 @@ export class Mounter {
     checkSuperuser(call.principal);
     const location = checkedLocation(ufsUri);
     await this.#checkNothingHidden(path);
-    const { owner, group, mode } = await this.#folderAt(location, options);
+    const { owner, group, ...root } = await this.#folderAt(location, options);
     await this.#checkNoAlias(path, location, options);
     const { isReadOnly, isShared } = options;
+    const properties = propertiesIn(options);
     const command = {
       kind: "mount" as const,
       ...{ path, ufsUri: location, isReadOnly, isShared, isRemount, owner, group },
-      properties: propertiesIn(options),
-      mode: modeUnder({ isShared, path }, mode) & 0o777,
+      properties,
+      mode: mountPointMode(sharingOf({ isShared, path, properties }), root),
     };
     if (isRemount) await this.#changeKept(call, command);
     else await this.#parts.change(call, command);
@@ -146,12 +149,13 @@ export class Mounter {
    * UNAVAILABLE, clients would try another master); other errors of the store, such as those about
    * credentials
    */
-  async #folderAt(ufsUri: string, { properties, isReadOnly }: MountOptions): Promise<UfsStatus> {
+  async #folderAt(ufsUri: string, { properties, isReadOnly }: MountOptions): Promise<Folder> {
     const store = this.#parts.openUfs(ufsUri, properties);
     const ask = async () => {
       const status = await store.status(pathWithinStore(ufsUri));
       if (!isReadOnly) await store.capabilities.objects?.requireSafeChanges();
-      return status;
+      const root = await store.capabilities.access?.rootMode();
+      return status && { ...status, closedBits: 0, ...root };
     };
     const folder = await this.#inTime(ask()).catch((error: unknown) => {
       if (!isRockpoolError(error, "UNAVAILABLE")) throw error;

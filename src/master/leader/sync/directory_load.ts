@@ -25,10 +25,13 @@ const VALIDATED_CHILDREN_MIN = 100;
 /** Some stores ignore where a page is to begin, or put a request's id into it. */
 const FAILED_VALIDATIONS_MAX = 3;
 
-/** For a piece without a digest from its driver. Covers all that `differenceOf` compares. */
+/** For a piece without a digest from its driver. Covers all that a sync compares. */
 function digestOf(piece: readonly UfsStatus[]): string {
-  const lines = piece.map(({ name, isDirectory, lengthBytes, lastModifiedMs, fingerprint }) =>
-    isDirectory ? `${name}/` : `${name}/${lengthBytes}/${lastModifiedMs}/${fingerprint}`,
+  const lines = piece.map(
+    ({ name, mode, isDirectory, lengthBytes, lastModifiedMs, fingerprint }) =>
+      isDirectory
+        ? `${name}/${mode}`
+        : `${name}/${mode}/${lengthBytes}/${lastModifiedMs}/${fingerprint}`,
   );
   return createHash("sha256").update(lines.join("\0")).digest("base64");
 }
@@ -74,6 +77,7 @@ export class DirectoryLoad {
   async run(prefetch: () => Promise<Prefetched | null>, isAhead = false): Promise<boolean> {
     const { id, directory } = this.#observed;
     const { known } = this.#reconciler;
+    await this.#reconciler.restrictMountPoint(this.#observed);
     if (this.#expected === undefined) await this.#beginComparing();
     const window = await prefetch();
     const isValidated = window === null && (await this.#revalidate());

@@ -18,7 +18,7 @@ export type GuardedStore = ReturnType<typeof guarded>;
 
 /** A question that a store lacks the capability for says nothing about its health. */
 export function guarded(store: UnderFileSystem, breaker: CircuitBreaker) {
-  const { objects, disks } = store.capabilities;
+  const { objects, disks, access } = store.capabilities;
   return {
     status: (path: string, expectsFile?: boolean) => breaker.read(store.status(path, expectsFile)),
     listInPieces: (path: string, take: TakePiece) => listInPieces(store, breaker, path, take),
@@ -33,6 +33,7 @@ export function guarded(store: UnderFileSystem, breaker: CircuitBreaker) {
     versionOf: (path: string) => breaker.read(versionOf(store, path)),
     missingDisk: async (path: string) =>
       disks === undefined ? null : breaker.read(disks.missingDisk(path)),
+    rootMode: async () => (access === undefined ? null : breaker.read(access.rootMode())),
     isLink: async (path: string) => disks !== undefined && breaker.read(disks.isLink(path)),
   };
 }

@@ -15,6 +15,7 @@ import { invariant } from "../../../base/common/invariant.ts";
 import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { childOf } from "../../../base/common/path.ts";
 import { yieldToEvents } from "../../../base/world/waiting.ts";
+import { type Restriction, restrictionOf } from "../../commands/store_modes.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -105,6 +106,43 @@ export class Reconciler {
     }
   }
 
+  /** No listing shows the folder of a mount point. */
+  async restrictMountPoint(observed: Observed): Promise<void> {
+    const mode = await observed.directory.mountPointMode();
+    if (mode === null) return;
+    const { view } = this.#parts.state;
+    await this.#restrict(observed, () => {
+      const inode = view.inode(observed.id);
+      const restriction = inode && restrictionOf(view, inode, mode);
+      return restriction === null ? [] : [restriction];
+    });
+  }
+
+  /** @param find is asked again in the turn in which its answer is proposed */
+  async #restrict({ directory, observation }: Observed, find: () => readonly Restriction[]) {
+    const { proposer } = this.#parts;
+    if (directory.isOfObjects || find().length === 0) return;
+    await proposer.enter(directory.path, async () => {
+      const inodes = observation.isVoid ? [] : find();
+      if (inodes.length === 0) return;
+      this.observations.noteDifference(observation);
+      await proposer.propose(SYSTEM, { kind: "restrictModes", inodes });
+    });
+  }
+
+  /** For a child that stays. */
+  #restrictionOf(observed: Observed, finding: Finding): Restriction | null {
+    const { view } = this.#parts.state;
+    const { name, fact, onlyAdds = false } = finding;
+    const inode = fact === null || onlyAdds ? null : view.child(observed.id, name);
+    const restriction = inode && fact && restrictionOf(view, inode, fact.mode);
+    if (restriction === null || this.#isMountPoint(observed.directory, name)) return null;
+    if (observed.observation.holdsFor(name))
+      return this.#differenceOf(observed, finding) === NONE ? restriction : null;
+    observed.observation.isContradicted = true;
+    return null;
+  }
+
   /** The names of the children that the store must have, in order. */
   async settledNames({ id, directory }: Observed): Promise<Set<string>> {
     const { view } = this.#parts.state;
@@ -169,6 +207,8 @@ export class Reconciler {
     const { id, directory, observation } = observed;
     const isValid = () => !observation.isVoid && state.view.pathOf(id) === directory.path;
     const agrees = (finding: Finding) => this.#differenceOf(observed, finding) === NONE;
+    const restrictions = () => findings.flatMap((one) => this.#restrictionOf(observed, one) ?? []);
+    await this.#restrict(observed, restrictions);
     if (!endsListing && findings.every(agrees)) return isValid();
     const isUnread = (one: Finding) => isUnexamined(one) && this.#adds(observed, one);
     const propose = async () => {

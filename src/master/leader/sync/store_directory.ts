@@ -14,6 +14,7 @@ import { isWithinLimits } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { isUfsWithin, trimUfsUri } from "../../model/mount_table.ts";
+import { mountPointMode, type Sharing, sharingOf } from "../../model/shared_modes.ts";
 import { type GuardedStore, guarded } from "./guarded_store.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { factOf, OF_OBJECTS } from "./ufs_facts.ts";
@@ -28,6 +29,7 @@ export class StoreDirectory {
   /** Whether the store can seem empty because its folder or disk is missing. */
   readonly canBeMissing: boolean;
   readonly #mount: MountRow;
+  readonly #sharing: Sharing;
   readonly #parts: SyncParts;
 
   constructor(parts: SyncParts, path: Path) {
@@ -40,6 +42,7 @@ export class StoreDirectory {
     this.isOfObjects = OF_OBJECTS.test(store.type);
     this.canBeMissing = store.capabilities.root !== undefined;
     this.#mount = mount;
+    this.#sharing = sharingOf(mount, this.isOfObjects);
     this.#parts = parts;
   }
 
@@ -58,7 +61,15 @@ export class StoreDirectory {
   factOf(status: UfsStatus): UfsFact | null {
     const { blockSizeBytes, world } = this.#parts;
     if (!isWithinLimits(this.path, status.name)) return null;
-    return factOf(status, this.#mount, { blockSizeBytes, nowMs: clusterMs(world.clock) });
+    return factOf(status, this.#sharing, { blockSizeBytes, nowMs: clusterMs(world.clock) });
+  }
+
+  /** The mode that the store gives this directory as a mount point; null if it gives none. */
+  async mountPointMode(): Promise<number | null> {
+    // The mode of the root is configured, so that its store can be closed to all but the daemons.
+    if (this.path !== this.#mount.path || this.path === ROOT_PATH) return null;
+    const root = await this.store.rootMode();
+    return root && mountPointMode(this.#sharing, root);
   }
 
   /**

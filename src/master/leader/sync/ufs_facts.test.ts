@@ -16,11 +16,7 @@ const FILE: UfsStatus = {
 
 test("times that no date has become the nearest one that can be stored", () => {
   const timeOf = (lastModifiedMs: number) =>
-    factOf(
-      { ...FILE, lastModifiedMs },
-      { isShared: false, path: "/" },
-      { blockSizeBytes: 1, nowMs: 7 },
-    )?.lastModifiedMs;
+    factOf({ ...FILE, lastModifiedMs }, "none", { blockSizeBytes: 1, nowMs: 7 })?.lastModifiedMs;
   assert.equal(timeOf(5.5), 5);
   assert.equal(timeOf(-1), 7);
   assert.equal(timeOf(0), 7);

@@ -8,8 +8,7 @@ import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../base/common/limits.ts"
 import { byteLengthOf, childOf, type Path } from "../../../base/common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { UfsFact } from "../../model/command.ts";
-import type { MountRow } from "../../model/inode.ts";
-import { modeUnder } from "../../model/mount_table.ts";
+import { modeUnder, type Sharing } from "../../model/shared_modes.ts";
 import type { GuardedStore } from "./guarded_store.ts";
 
 /** Types of stores that copy objects to rename them, which may give them other fingerprints. */
@@ -68,7 +67,7 @@ export type StoreFact = UfsFact & { readonly isUndated?: true };
  */
 export function factOf(
   status: UfsStatus,
-  mount: Pick<MountRow, "isShared" | "path">,
+  sharing: Sharing,
   { blockSizeBytes, nowMs }: { readonly blockSizeBytes: number; readonly nowMs: number },
 ): StoreFact | null {
   const { name, isDirectory, owner, group, fingerprint } = status;
@@ -84,7 +83,7 @@ export function factOf(
     lastModifiedMs,
     owner: owner.slice(0, LINE_MAX),
     group: group.slice(0, LINE_MAX),
-    mode: modeUnder(mount, status.mode) & 0o777,
+    mode: modeUnder(sharing, status.mode),
     fingerprint: fingerprint.slice(0, LINE_MAX),
     ...(!isDirectory && lastModifiedMs !== modifiedMs && { isUndated: true }),
     ...(status.linkTarget && { linkTarget: status.linkTarget }),
