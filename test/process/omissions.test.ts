@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { CLI } from "./commands.ts";
@@ -18,7 +19,8 @@ const latin1 = () => Buffer.concat([Buffer.from(`${store}/odd/caf`), Buffer.allo
 
 before(async () => {
   cluster = await LocalCluster.start({ masters: 1, workers: 1 });
-  store = join(cluster.dir, "store");
+  store = mkdtempSync(join(tmpdir(), "omissions-"));
+  chmodSync(store, 0o755); // the cluster's own folder is closed to other users
   for (const folder of ["odd", "tree/closed", "tree/open", "cold"]) {
     mkdirSync(join(store, folder), { recursive: true });
     writeFileSync(join(store, folder, "file"), "12345");
@@ -26,7 +28,10 @@ before(async () => {
   writeFileSync(latin1(), "");
   assert.equal((await cluster.cli("fs", "mount", "--readonly", "/lake", store)).exit, 0);
 });
-after(() => cluster?.stop());
+after(async () => {
+  await cluster?.stop();
+  rmSync(store, { recursive: true, force: true });
+});
 
 async function incomplete(named: RegExp, ...words: readonly string[]): Promise<string> {
   const { exit, stdout, stderr } = await cluster.cli("fs", ...words);

@@ -179,7 +179,8 @@ async function mountStore(
 async function setPathDefaults(run: Run, store: ServedStore, path: string, wasServed: boolean) {
   const { refresh, cachesAbsence = false } = store;
   const intervalKey = UserKeys.metadataSyncInterval.key;
-  if (wasServed && refresh === undefined)
+  const earlier = wasServed ? await run("fsadmin", "pathConf", "show", path) : "";
+  if (refresh === undefined && earlier.includes(intervalKey))
     await run("fsadmin", "pathConf", "remove", "--keys", intervalKey, path);
   const words = [
     ...(refresh === undefined ? [] : [`${intervalKey}=${refresh}`]),
