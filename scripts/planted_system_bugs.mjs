@@ -335,7 +335,7 @@ export const PLANTED_BUGS = [
     fix: "f4d3df2e",
     plot: "permissions",
     file: "src/network/rpc/sasl.ts",
-    find: "this.#proveAgain.bind(this, login)",
+    find: "() => this.#proveAgain(login)",
     replace: "() => {}",
   },
   {

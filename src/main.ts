@@ -20,6 +20,7 @@ import { defaultHome, type Loaded, loadConfiguration, localConfDirs } from "./ba
 import { MasterKeys } from "./base/conf/master_keys.ts";
 import { MountKeys } from "./base/conf/mount_keys.ts";
 import { namesWithoutEffect, requireSafe } from "./base/conf/property_support.ts";
+import { secretDefinitionsIn } from "./base/conf/secret_definitions.ts";
 import { createLogger } from "./base/telemetry/logger.ts";
 import { createMetrics } from "./base/telemetry/metrics.ts";
 import { createTelemetry } from "./base/telemetry/telemetry.ts";
@@ -29,6 +30,7 @@ import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.t
 import { startDataPlane } from "./daemon/data_plane.ts";
 import { limitHeapGrowth } from "./daemon/heap_growth.ts";
 import { endAtOnce, endHard, endProcess } from "./daemon/process_end.ts";
+import { Upgrade } from "./daemon/upgrade.ts";
 import { DATA_DAEMONS } from "./data_plane/sizing.ts";
 import { asCalled, calledAs } from "./tools/launch/called_as.ts";
 import { nameWarnings } from "./tools/launch/visible_name.ts";
@@ -50,7 +52,8 @@ type Arguments = {
 };
 
 function parseWords(words: readonly string[]): Arguments {
-  const definitions = words.filter((word) => /^-D./.test(word)).map((word) => word.slice(2));
+  const open = words.filter((word) => /^-D./.test(word)).map((word) => word.slice(2));
+  const definitions = [...open, ...secretDefinitionsIn(process.env)];
   try {
     const { values, positionals } = parseArgs({
       args: words.filter((word) => !/^-D./.test(word)),
@@ -237,12 +240,14 @@ async function run(words: readonly string[]): Promise<void> {
   };
   for (const event of ["uncaughtException", "unhandledRejection"] as const)
     process.on(event, (error) => fatal(EXIT.invariant, event, { error }));
+  const world = nodeWorld();
   const context: DaemonContext = {
     configuration,
     live: new LiveConfiguration(configuration),
     telemetry,
     levels,
-    world: nodeWorld(),
+    world,
+    upgrade: new Upgrade({ configuration, telemetry, world }),
     fatal,
     scriptFolder: new URL(".", import.meta.url),
   };
@@ -280,7 +285,7 @@ async function run(words: readonly string[]): Promise<void> {
     await startDataPlane(given.kind, context);
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);
-    if (hasPorts) watchCertificate(context, given.kind);
+    if (hasPorts) watchCertificate(context);
     const facts = await daemon.start();
     logger.log("info", "main", "started", {
       ...facts,

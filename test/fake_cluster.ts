@@ -3,6 +3,7 @@
  * namespace and workers that share one under store, with faults that a test switches on.
  * @module
  */
+
 import { posix } from "node:path";
 import { RockpoolError } from "../src/base/common/errors.ts";
 import { BlockMasterClientService } from "../src/network/proto/gen/block_master.ts";
@@ -17,6 +18,7 @@ import {
 } from "../src/network/proto/gen/file_system_master.ts";
 import { MasterRole } from "../src/network/proto/gen/master_role.ts";
 import { MetaMasterConfigurationService } from "../src/network/proto/gen/meta_master.ts";
+import { admitAs } from "../src/network/rpc/admission_fixture.ts";
 import { SaslAuthentication } from "../src/network/rpc/sasl.ts";
 import { bidi, type ServiceTable, serverStream, unary } from "../src/network/rpc/service.ts";
 import { type WriteMessage, writeBlockShape } from "../src/network/rpc/write_messages.ts";
@@ -217,6 +219,7 @@ async function serve(
   onPort: (port: number) => void,
 ): Promise<GrpcServer> {
   const sasl = new SaslAuthentication({
+    admission: admitAs("owner"),
     impersonation: new Map(),
     groupsOf: async () => [],
     staleMs: 3_600_000,

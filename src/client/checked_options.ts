@@ -105,6 +105,7 @@ const CONNECT_NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
   replayMemory: true,
   timeouts: true,
   tls: true,
+  securityDir: true,
   token: true,
   umask: true,
   user: true,

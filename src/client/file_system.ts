@@ -181,10 +181,7 @@ export class FileSystem {
     // Inside a promise, so that an invalid option rejects like any other error.
     return Promise.resolve().then(() => {
       const user = checkedConnect(options).user ?? userInfo().username;
-      const auth: Credentials =
-        options.authentication === "NOSASL"
-          ? { kind: "none", tls: options.tls }
-          : { kind: "simple", user, ...proofOf(options), tls: options.tls };
+      const auth: Credentials = { kind: "simple", user, ...proofOf(options), tls: options.tls };
       const masterPort = connectMasters({
         ...mastersOf(options, askZooKeeper),
         auth,

@@ -24,13 +24,15 @@ export type ConnectOptions = {
   readonly masters: string | readonly string[] | MasterInquiry;
   /** The calling user; default: the user of this process. */
   readonly user?: string;
-  /**
-   * SIMPLE sends the user's name. CUSTOM proves it by `token`. NOSASL is for clusters without
-   * authentication.
-   */
+  /** The cluster's setting. With NOSASL, the client also calls servers that offer no login. */
   readonly authentication?: "SIMPLE" | "CUSTOM" | "NOSASL";
-  /** Made by an administrator with `rockpool token add USER`. */
+  /** Proves `user`. An administrator makes it with `rockpool token add USER`. */
   readonly token?: string | undefined;
+  /**
+   * The folder with the cluster key, on a host of the cluster. Without a token, the key proves any
+   * `user`. Default: the variable ROCKPOOL_SECURITY_DIR.
+   */
+  readonly securityDir?: string | undefined;
   /**
    * Acts for this user, with whose rights. The cluster must let `user` do that, by
    * `alluxio.master.security.impersonation.*`.
@@ -38,7 +40,7 @@ export type ConnectOptions = {
   readonly impersonate?: string | undefined;
   /**
    * Groups of the calling process, the primary one first, in addition to those that the masters
-   * find. Where logins are required, they count only if `user` may impersonate their members.
+   * find. With a token, they count only if `user` may impersonate their members.
    */
   readonly groups?: readonly string[] | undefined;
   /** Names the service for which this client asks, such as "s3", in the masters' audit log. */

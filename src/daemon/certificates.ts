@@ -36,25 +36,11 @@ function daysLeft(folder: string, nowMs: number): number | null {
   }
 }
 
-/**
- * Says once what is open when TLS is off. Warns in time before the certificate ends, and while
- * newer files cannot be used.
- */
-export function watchCertificate(context: DaemonContext, kind: string): void {
+/** Warns in time before the certificate ends, and while newer files cannot be used. */
+export function watchCertificate(context: DaemonContext): void {
   const { configuration, telemetry, world } = context;
   const { logger, metrics } = telemetry;
   const folder = configuration.get(SecurityKeys.securityDir);
-  // The S3 API checks who sends a request.
-  if (!configuration.get(SecurityKeys.tlsEnabled) && kind !== "proxy")
-    logger.log(
-      "warn",
-      "main",
-      "whoever reaches the ports of this process can read and change files under any name: nothing is encrypted",
-      {
-        remedy:
-          "Keep the ports within a network that you trust, or encrypt them: bin/alluxio security init",
-      },
-    );
   const left = () => daysLeft(folder, world.clock.wallMs());
   if (left() !== null)
     metrics.serve({

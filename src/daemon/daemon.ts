@@ -8,13 +8,15 @@ import { InvariantError } from "../base/common/invariant.ts";
 import { CommonKeys } from "../base/conf/common_keys.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import type { LiveConfiguration } from "../base/conf/live.ts";
-import { dialTls } from "../base/conf/security_keys.ts";
+import { dialTls, SecurityKeys } from "../base/conf/security_keys.ts";
 import type { LevelControl } from "../base/telemetry/logger.ts";
 import type { Telemetry } from "../base/telemetry/telemetry.ts";
 import { loopbackProblem, ownHost } from "../base/world/addresses.ts";
 import type { World } from "../base/world/ports.ts";
 import type { Credentials } from "../network/rpc/channel.ts";
 import type { ImpersonationRule } from "../network/rpc/sasl.ts";
+import type { Encryption } from "../network/tls/dial.ts";
+import type { Upgrade } from "./upgrade.ts";
 
 export type DaemonContext = {
   /** The configuration at the start. */
@@ -24,6 +26,7 @@ export type DaemonContext = {
   readonly telemetry: Telemetry;
   readonly levels: LevelControl;
   readonly world: World;
+  readonly upgrade: Upgrade;
   /** Logs the message and ends the process. */
   readonly fatal: (
     exitCode: number,
@@ -70,12 +73,25 @@ export function processUser(configuration: Configuration): string {
   return configuration.get(CommonKeys.loginUsername) ?? userInfo().username;
 }
 
-/** How this process logs in to the others of its cluster. */
-export function processCredentials(configuration: Configuration): Credentials {
-  const tls = dialTls(configuration);
-  return configuration.get(CommonKeys.authenticationType) === "NOSASL"
-    ? { kind: "none", tls }
-    : { kind: "simple", user: processUser(configuration), tls };
+/** How a master or worker logs in to the others of its cluster. */
+export function processCredentials({
+  configuration,
+  upgrade,
+}: Pick<DaemonContext, "configuration" | "upgrade">): Credentials {
+  return {
+    kind: "simple",
+    user: processUser(configuration),
+    tls: dialTls(configuration),
+    securityDir: configuration.get(SecurityKeys.securityDir),
+    isLoginOptional: configuration.get(CommonKeys.authenticationType) === "NOSASL",
+    upgrade,
+  };
+}
+
+/** How a master or worker encrypts the requests that it passes on to the leader's web port. */
+export function forwardingEncryption({ configuration, upgrade }: DaemonContext): Encryption {
+  const keyIn = configuration.get(SecurityKeys.securityDir);
+  return dialTls(configuration) ?? (upgrade.isUpgrading() ? undefined : { keyIn });
 }
 
 /** The name or address of this machine for other hosts, when the configuration has none. */

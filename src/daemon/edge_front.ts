@@ -4,7 +4,6 @@
  * @module
  */
 import { EdgeKeys } from "../base/conf/edge_keys.ts";
-import { dialTls } from "../base/conf/security_keys.ts";
 import { dataPlane } from "../data_plane/current_plane.ts";
 import { memoryFor } from "../data_plane/sizing.ts";
 import { ClusterReader, type LocalBlocks } from "../front_ends/edge/cluster_reader.ts";
@@ -18,7 +17,7 @@ import type { EdgeCounters, EdgeGatewayEvent } from "../front_ends/edge/ports.ts
 import { edgeRefusal } from "../front_ends/edge/refusal.ts";
 import type { CallTarget } from "../front_ends/edge/single_calls.ts";
 import type { WebHandler } from "../front_ends/web/server.ts";
-import type { DaemonContext } from "./daemon.ts";
+import { type DaemonContext, forwardingEncryption } from "./daemon.ts";
 import { LazyClient } from "./process_web.ts";
 
 /** Another worker must take over before the edge client gives up. */
@@ -40,13 +39,14 @@ export class EdgeFront {
   readonly reader: ClusterReader;
   readonly #allowsAllOrigins: boolean;
 
-  constructor({ configuration, telemetry, world }: DaemonContext, options: FrontOptions) {
+  constructor(context: DaemonContext, options: FrontOptions) {
+    const { configuration, telemetry, world } = context;
     const origins = configuration.get(EdgeKeys.edgeAllowedOrigins);
     const memory = new MemoryBudget(memoryFor("edge", configuration), {
       timeoutMs: Math.max(0, configuration.get(EdgeKeys.edgeAdmissionTimeout)),
       world,
     });
-    const tls = dialTls(configuration);
+    const tls = () => forwardingEncryption(context);
     this.#allowsAllOrigins = origins.includes("*");
     this.shared = {
       memory,

@@ -15,7 +15,7 @@ import { CommonKeys } from "../base/conf/common_keys.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import { formatHostPort } from "../base/conf/key_spec.ts";
 import { isMountReadOnly, MountKeys } from "../base/conf/mount_keys.ts";
-import { dialTls } from "../base/conf/security_keys.ts";
+import { connectionSecurity } from "../base/conf/security_keys.ts";
 import { UserKeys } from "../base/conf/user_keys.ts";
 import { nodeWorld } from "../base/world/node_world.ts";
 import { orTimeout, poll } from "../base/world/waiting.ts";
@@ -46,7 +46,8 @@ import { Profiler } from "../front_ends/fuse/profile/profiler.ts";
 import { Recovery } from "../front_ends/fuse/recovery/recovery.ts";
 import { ONLY, type SavedState } from "../front_ends/fuse/recovery/rows.ts";
 import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../front_ends/fuse/recovery/state_folder.ts";
-import { type NeededLogin, neededLogin } from "../tools/shell/core/credentials.ts";
+import { loginFor, neededLogin } from "../tools/shell/core/credentials.ts";
+import type { SavedLogin } from "../tools/shell/core/saved_login.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import { serveMountMetrics } from "./metrics_port.ts";
@@ -59,23 +60,12 @@ const CLOSE_WITHIN_MS = 1000;
 const DRAIN_MS = 1000;
 const DRAIN_POLL_MS = 5;
 
-/**
- * How the mount logs in for a user. With a token, all connections are of its holder, who acts for
- * the others.
- */
-function loginFor(user: string, login: NeededLogin | null) {
-  if (login === null) return { user };
-  const { token, isSure } = login;
-  if (!isSure || user === login.user) return { user, token };
-  return { user: login.user, token, impersonate: user };
-}
-
 export const hostNameOf = (configuration: Configuration): string =>
   configuration.get(CommonKeys.localityNode) ?? hostname();
 
 export function userClients(
   configuration: Configuration,
-  login: NeededLogin | null,
+  login: SavedLogin | null,
   instanceId?: string,
 ): UserClients {
   const localBlocks = new LocalBlocks();
@@ -95,7 +85,7 @@ export function userClients(
       // Programs cannot know the size of the cache.
       defaults: { mayOverflow: true, ...ownDefaults(configuration) },
       clusterDefaults: configuration.get(UserKeys.clusterDefaultEnabled),
-      tls: dialTls(configuration),
+      ...connectionSecurity(configuration),
       callTimeoutMs: configuration.get(UserKeys.rpcRetryMaxDuration),
       property: (name) => configuration.text(name) ?? undefined,
     });
@@ -140,7 +130,7 @@ class MountDaemon implements Daemon {
   readonly #folder: string;
   readonly #path: Path;
   readonly #clients: UserClients;
-  readonly #login: NeededLogin | null;
+  readonly #login: SavedLogin | null;
   #mounted: {
     readonly files: MountedFiles;
     readonly device: FuseDevice;

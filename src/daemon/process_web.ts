@@ -3,13 +3,14 @@
  * their pages.
  * @module
  */
+
 import { readlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { masterRpcAddresses, masterWebAddresses } from "../base/conf/cluster.ts";
 import { CommonKeys } from "../base/conf/common_keys.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import { formatHostPort, type KeySpec } from "../base/conf/key_spec.ts";
-import { dialTls } from "../base/conf/security_keys.ts";
+import { connectionSecurity } from "../base/conf/security_keys.ts";
 import { UserKeys } from "../base/conf/user_keys.ts";
 import { machineNames } from "../base/world/machine_names.ts";
 import { nodeWorld } from "../base/world/node_world.ts";
@@ -18,6 +19,7 @@ import type { ConnectOptions } from "../client/options.ts";
 import { LogFiles } from "../front_ends/web/log_files.ts";
 import type { CommonSource } from "../front_ends/web/sources.ts";
 import { StaticFiles } from "../front_ends/web/static_files.ts";
+import { loginFor, neededLogin } from "../tools/shell/core/credentials.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";
 
@@ -74,9 +76,9 @@ export class LazyClient {
       masters:
         masterInquiry(configuration, nodeWorld()) ??
         masterRpcAddresses(configuration).map(formatHostPort),
-      user: this.#user,
+      ...loginFor(this.#user, neededLogin(configuration)),
       authentication: configuration.get(CommonKeys.authenticationType),
-      tls: dialTls(configuration),
+      ...connectionSecurity(configuration),
       callTimeoutMs: CALL_TIMEOUT_MS,
       ...this.#options,
       timeouts: { writeRetryMs: GATEWAY_WRITE_RETRY_MS, ...this.#options.timeouts },

@@ -6,11 +6,10 @@
 
 import { statSync } from "node:fs";
 import { RockpoolError } from "../base/common/errors.ts";
-import { CommonKeys } from "../base/conf/common_keys.ts";
 import type { Configuration } from "../base/conf/configuration.ts";
 import { requireSafe } from "../base/conf/property_support.ts";
 import { S3Keys } from "../base/conf/s3_keys.ts";
-import { serverTls } from "../base/conf/security_keys.ts";
+import { arePermissionsChecked, serverTls } from "../base/conf/security_keys.ts";
 import { UserKeys } from "../base/conf/user_keys.ts";
 import { WatchedFile } from "../base/world/watched_file.ts";
 import type { ConnectOptions } from "../client/options.ts";
@@ -103,9 +102,7 @@ export async function startS3(
     anonymousUser,
     servesMountedBuckets: configuration.get(S3Keys.s3MountedBuckets),
     serviceUser: processUser(configuration),
-    checksPermissions:
-      configuration.get(CommonKeys.permissionEnabled) &&
-      configuration.get(CommonKeys.authenticationType) !== "NOSASL",
+    checksPermissions: arePermissionsChecked(configuration),
     rules: () => ({ region, keyOf: (id) => keys().get(id) ?? null }),
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
     hashLarge: hashOnThread,

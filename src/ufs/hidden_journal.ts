@@ -3,7 +3,7 @@
  * found, their names cannot be taken, and the directories above them cannot be removed or renamed.
  * Nor do those lose their owner's rights in the store, which could lock the masters out. A store
  * takes other changes of mode and owner only from that owner or a superuser, who keep their access.
- * Other files in them stay usable.
+ * Other files in them stay usable. Backups are hidden in the same way.
  * @module
  */
 import { decorated } from "../base/common/decorated.ts";
@@ -25,6 +25,8 @@ export type Journal = {
   readonly isOwn: (name: string) => boolean;
   /** Whether a mount is in the journal's store, although its URI spells that differently. */
   readonly isAlias: (...mount: Parameters<MountedUfs>) => boolean;
+  /** The files are backups, which no running master needs. */
+  readonly areBackups?: boolean;
 };
 
 /** Hidden names in a directory. Its path has a leading slash, and none at its end. */
@@ -34,8 +36,11 @@ type Hidden = { readonly directory: string; readonly has: (name: string) => bool
 class JournalPaths {
   readonly #hidden: readonly Hidden[];
 
-  constructor(hidden: readonly Hidden[]) {
+  readonly #areBackups: boolean;
+
+  constructor(hidden: readonly Hidden[], { areBackups = false }: Journal) {
     this.#hidden = hidden;
+    this.#areBackups = areBackups;
   }
 
   hides(path: string): boolean {
@@ -54,13 +59,19 @@ class JournalPaths {
 
   /** Called before a path is made or changed. */
   requireOutside(path: string): void {
-    if (this.hides(path)) throw refusal(`${path} belongs to`);
+    if (this.hides(path)) throw refusal(`${path} belongs to`, this.#areBackups);
   }
 
-  /** Called before a path is moved or removed, or its owner loses a right. */
+  /** Called before a path is moved or removed. */
   requireApart(path: string): void {
     this.requireOutside(path);
-    if (this.#overlaps(path)) throw refusal(`${path} holds`);
+    if (this.#overlaps(path)) throw refusal(`${path} holds`, this.#areBackups);
+  }
+
+  requireMode(path: string, mode: number): void {
+    const keepsOwner = (mode & OWNER_RIGHTS) === OWNER_RIGHTS;
+    if (keepsOwner || this.#areBackups) this.requireOutside(path);
+    else this.requireApart(path);
   }
 
   #overlaps(path: string): boolean {
@@ -72,10 +83,13 @@ const pathOf = (names: readonly string[]) => names.map((name) => `/${name}`).joi
 const normal = (path: string) => pathOf(path.split("/").filter((name) => name !== ""));
 const isWithin = (ancestor: string, path: string) => `${path}/`.startsWith(`${ancestor}/`);
 
-function refusal(subject: string): RockpoolError {
+function refusal(subject: string, areBackups: boolean): RockpoolError {
+  const files = areBackups
+    ? "backups (alluxio.master.backup.directory)"
+    : "journal (alluxio.master.journal.folder)";
   return new RockpoolError(
     "FAILED_PRECONDITION",
-    `${subject} the masters' journal (alluxio.master.journal.folder), and cannot be changed through the namespace`,
+    `${subject} the masters' ${files}, and cannot be changed through the namespace`,
     "Use another path",
   );
 }
@@ -108,11 +122,11 @@ function pathFinder(
 ): () => JournalPaths | Promise<JournalPaths> {
   const below = (place: CanonicalLocation) => hiddenBelow(root, place, journal);
   const { disks } = store.capabilities;
-  let found = disks === undefined ? new JournalPaths(below(root)) : null;
+  let found = disks === undefined ? new JournalPaths(below(root), journal) : null;
   const resolve = async () => {
     const real = (await disks?.realRoot()) ?? null;
-    if (real === null) return new JournalPaths(below(root)); // the folder may appear later
-    found = new JournalPaths([...below(root), ...below(canonicalLocation(real))]);
+    if (real === null) return new JournalPaths(below(root), journal); // the folder may appear later
+    found = new JournalPaths([...below(root), ...below(canonicalLocation(real))], journal);
     return found;
   };
   return () => found ?? resolve();
@@ -192,8 +206,7 @@ function hidingStore(store: UnderFileSystem, find: Find): UnderFileSystem {
     createDirectory: guarded(store.createDirectory),
     create: guarded(store.create),
     async setMode(path, mode) {
-      const keepsOwner = (mode & OWNER_RIGHTS) === OWNER_RIGHTS;
-      (await find())[keepsOwner ? "requireOutside" : "requireApart"](path);
+      (await find()).requireMode(path, mode);
       return store.setMode(path, mode);
     },
     setOwner: guarded(store.setOwner),

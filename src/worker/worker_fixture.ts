@@ -34,6 +34,7 @@ import {
   WorkerControl,
   WorkerFarewell,
 } from "../network/proto/gen/rockpool_internal.ts";
+import { admitAs } from "../network/rpc/admission_fixture.ts";
 import type { RpcServerEvent } from "../network/rpc/call_runner.ts";
 import type { RpcChannel } from "../network/rpc/channel.ts";
 import { openChannel } from "../network/rpc/channel.ts";
@@ -48,6 +49,7 @@ import { createWorker } from "./worker_process.ts";
 
 function sasl(): SaslAuthentication {
   return new SaslAuthentication({
+    admission: admitAs("owner"),
     impersonation: new Map(),
     groupsOf: async () => [],
     staleMs: 1e9,
@@ -445,7 +447,7 @@ function optionsFor(
     masters: masters.map(({ port }) => ({ host: "127.0.0.1", port })),
     credentials: { kind: "simple", user: "worker" },
     authentication: {
-      kind: "simple",
+      admission: admitAs("owner"),
       impersonation: new Map(),
       groupsOf: async () => [],
       staleMs: 1e9,

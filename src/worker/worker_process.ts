@@ -21,8 +21,7 @@ import type { Credentials } from "../network/rpc/channel.ts";
 import { openChannel } from "../network/rpc/channel.ts";
 import { H2Server } from "../network/rpc/h2_server.ts";
 import { MasterChannel, type MasterInquiry } from "../network/rpc/master_channel.ts";
-import type { ImpersonationRule, PasswordCheck } from "../network/rpc/sasl.ts";
-import { SaslAuthentication, trustingAuthenticator } from "../network/rpc/sasl.ts";
+import { SaslAuthentication, type SaslOptions } from "../network/rpc/sasl.ts";
 import type { RpcServer } from "../network/rpc/service.ts";
 import type { ServerTls } from "../network/tls/acceptor.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
@@ -56,7 +55,7 @@ import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/eviction/file_states.ts";
 import { type MeteredBlock, openMetered } from "./store/metered_block.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
-import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
+import { CheckedAccess } from "./streams/data_access.ts";
 import {
   blockWorkerTable,
   canOpen,
@@ -111,19 +110,9 @@ export type WorkerOptions = {
   readonly follow?: (onMasters: (masters: readonly MasterAddress[]) => void) => MasterFollower;
   /** Credentials with which the worker logs in to masters and other workers. */
   readonly credentials: Credentials;
-  readonly authentication:
-    | {
-        readonly kind: "simple";
-        readonly impersonation: ReadonlyMap<string, ImpersonationRule>;
-        readonly groupsOf: (user: string) => Promise<readonly string[]>;
-        /** See SaslOptions. */
-        readonly isRight?: PasswordCheck | undefined;
-        readonly proofName?: string | undefined;
-        readonly staleMs: number;
-        /** How long a login may take. */
-        readonly handshakeMs?: number;
-      }
-    | { readonly kind: "none"; readonly user: string };
+  readonly authentication: Omit<SaslOptions, "nowMs">;
+  /** At the end of an upgrade all logins end, since some were admitted without a proof. */
+  readonly upgrade?: { onEnd(listener: () => void): void };
   /** `alluxio.worker.block.heartbeat.interval`, 1 s. */
   readonly heartbeatIntervalMs: number;
   /**
@@ -131,8 +120,6 @@ export type WorkerOptions = {
    * is reported.
    */
   readonly blockHeartbeatTimeoutMs: number;
-  /** Whether users need the permissions of a file to read and write its blocks. */
-  readonly areUsersChecked?: boolean;
   /** How often the worker asks the leader for the list of pinned files: 1 s. */
   readonly pinIntervalMs: number;
   /** Left out: no connection is encrypted. */
@@ -335,9 +322,7 @@ async function open(
   });
   const storeFiles = new StoreFiles(mounts, leaderCalls);
   store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
-  const access = drain.guard(
-    options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS,
-  );
+  const access = drain.guard(new CheckedAccess(leaderCalls, world));
   const usage = new UsageMeter(counters, world);
   const shared = {
     ...{ access, store, mounts, storeFiles, peers, committer, counters, onEvent },
@@ -387,6 +372,7 @@ async function open(
       jobs,
       persister,
       isOwn,
+      isWorker: (address) => members.has(address),
       workerId,
     }),
   );
@@ -635,13 +621,9 @@ function openServer(options: WorkerOptions, deps: WorkerDeps): RpcServer {
     onEvent,
     ...(onCallEnd === undefined ? {} : { onCallEnd }),
   };
-  if (authentication.kind === "none")
-    return new H2Server({
-      ...shared,
-      authenticator: trustingAuthenticator(authentication.user),
-    });
   const nowMs = () => deps.world.clock.monotonicMs();
   const sasl = new SaslAuthentication({ ...authentication, nowMs });
+  options.upgrade?.onEnd(() => sasl.endLogins());
   const server = new H2Server({ ...shared, authenticator: sasl });
   server.addService(sasl.table());
   return server;

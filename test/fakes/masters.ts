@@ -22,6 +22,7 @@ import type {
   QuorumMember,
 } from "../../src/master/services/ports.ts";
 import { masterServices } from "../../src/master/services/services.ts";
+import { admitAs } from "../../src/network/rpc/admission_fixture.ts";
 import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { SaslAuthentication } from "../../src/network/rpc/sasl.ts";
 import { GrpcServer } from "../rpc/grpc_server.ts";
@@ -310,6 +311,7 @@ export async function startMaster(
     workers: [WORKER, { ...WORKER, id: 8n as WorkerId, isLive: false }],
   };
   const sasl = new SaslAuthentication({
+    admission: admitAs("owner"),
     impersonation: new Map(),
     groupsOf: async () => [],
     staleMs: 1e9,
@@ -329,7 +331,6 @@ export async function startMaster(
       all: async () => ({ quotas: [], isCounted: true }),
     },
     tokens: { find: () => null, add: async () => {}, list: () => [], remove: async () => 0 },
-    areUsersProved: false,
     posix: {
       link: noPosix,
       makeSpecial: noPosix,

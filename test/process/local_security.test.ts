@@ -89,7 +89,7 @@ test("`local secure` keeps out accounts of the host that have no login", async (
   await command("login", "ann", "--export", tls);
   assert.match(await refusal("fs", "ls", `-Drockpool.security.dir=${tls}`, "/"), /no valid token/);
   for (const { webPort: port } of cluster.processes.nodes) {
-    const path = "/api/v1/rockpool/status";
+    const path = "/api/v1/master/webui_logs";
     const answer = await askWeb({
       host: "localhost",
       port,

@@ -303,10 +303,16 @@ describe("logins", () => {
       const token = await command("token", "add", user);
       return { kind: "simple", tls, user, token } as const;
     };
-    const who = { user: await login("eve"), administrator: await login(cluster.user) };
-    const file = { path: "/closed/file", blockId };
-    await checkRoles("RPC port of masters", cluster.node("master", 1).rpcPort, who, file);
-    await checkRoles("RPC port of workers", cluster.node("worker", 1).rpcPort, who, file);
+    const [eve, owner] = [await login("eve"), await login(cluster.user)];
+    for (const kind of ["master", "worker"] as const) {
+      const port = cluster.node(kind, 1).rpcPort;
+      const who = {
+        stranger: { port, auth: { ...owner, token: undefined } },
+        users: [{ port, auth: eve }],
+        administrator: { port, auth: owner },
+      };
+      await checkRoles(`RPC port of ${kind}s`, who, { path: "/closed/file", blockId });
+    }
   });
 
   test("secret options of a mount are nowhere on a disk, and still open its store", async () => {
@@ -343,7 +349,7 @@ describe("logins", () => {
       return response.statusCode;
     };
     const elsewhere = { "x-forwarded-for": "192.0.2.7" };
-    const status = "/api/v1/rockpool/status";
+    const status = "/api/v1/master/webui_browse";
     assert.equal(await ask(status, {}), 401);
     assert.equal(await ask(status, elsewhere), 401);
     assert.equal(await ask("/metrics/prometheus/", elsewhere), 200);

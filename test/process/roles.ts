@@ -3,6 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isRockpoolError } from "../../src/base/common/errors.ts";
 import * as blockMaster from "../../src/network/proto/gen/block_master.ts";
@@ -79,14 +80,14 @@ function sessionRequestFor(name: string, nodeId: bigint): unknown {
 }
 
 /** A request that names the file, in whichever fields the method has. */
-function requestFor(name: string, { path, blockId }: File): unknown {
+function requestFor(name: string, { path, blockId }: File, caller: string): unknown {
   const fileId = blockId | 0xff_ffffn;
   if (name.startsWith("FileEdits/"))
     return { fileId, revision: 1, isFromEnd: true, lengthMinBytes: 0 };
   if (name.startsWith("ClientSessions/")) return sessionRequestFor(name, fileId);
   const others: Readonly<Record<string, unknown>> = {
     AddQuorumServer: { address: "localhost:1" },
-    AddToken: { user: "eve", hash: new Uint8Array(32), canWrite: false },
+    AddToken: { user: caller, hash: randomBytes(32), canWrite: false },
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
     Derive: { block: { id: blockId | 0x40_0000n, lengthBytes: 1, isFull: false } },
     GetQuotas: {},
@@ -144,46 +145,65 @@ async function statusOf(
 
 const DENIED = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
 
-/**
- * @param who credentials of a user without any permission, and of an administrator
- * @param file a complete file that only its owner may reach or read
- */
-export async function checkRoles(
-  section: string,
-  port: number,
-  who: { readonly user: Credentials; readonly administrator: Credentials },
-  file: File,
-): Promise<void> {
-  const roles = documented(section);
-  const open = (auth: Credentials) => openChannel({ host: "localhost", port, auth });
-  const [stranger, user, administrator] = [
-    open({ kind: "none", tls: who.user.tls }),
-    open(who.user),
-    open(who.administrator),
-  ];
-  try {
-    for (const { name, shape } of allMethods()) {
-      if (name === LOGIN) continue;
-      const request = requestFor(name, file);
-      const ask = (channel: RpcChannel, isLoggedIn: boolean) =>
-        statusOf(channel, shape, request, isLoggedIn);
-      const role = roles.get(name);
-      const asStranger = await ask(stranger, false);
-      if (role === "anyone") assert.ok(!DENIED.has(asStranger), `${name} needs no login`);
-      else if (role !== undefined) assert.ok(DENIED.has(asStranger), `${name}: ${asStranger}`);
-      if (role === undefined) {
-        const status = await ask(user, true);
-        const isServed = status !== "UNIMPLEMENTED" && status !== "INVALID_ARGUMENT";
-        assert.ok(!isServed, `${name} (${status}) is in docs/reference/access.md`);
-      } else if (role === "member") {
-        assert.equal(await ask(administrator, true), "PERMISSION_DENIED", name);
-      } else if (role === "user") {
-        assert.ok(!DENIED.has(await ask(user, true)), `${name} is for all users`);
-      } else if (role !== "anyone") {
-        assert.equal(await ask(user, true), "PERMISSION_DENIED", name);
-      }
+/** The methods that the page closes to bare names. */
+function needingProof(): ReadonlySet<string> {
+  const page = readFileSync("docs/reference/access.md", "utf8");
+  const [, list = ""] = /never reaches these methods:([^.]+)\./.exec(page) ?? [];
+  assert.notEqual(list, "");
+  return new Set(list.trim().split(/,\s+/));
+}
+
+/** A caller, and the port by which it reaches the server. */
+export type Visitor = { readonly auth: Credentials; readonly port: number };
+
+export type Visitors = {
+  /** Tries to log in, without a proof. */
+  readonly stranger: Visitor;
+  /** Each has no permission. */
+  readonly users: readonly Visitor[];
+  /** Has a token. */
+  readonly administrator: Visitor;
+  /** Gives the superuser's name from a trusted host. */
+  readonly bareName?: Visitor;
+};
+
+/** @param file a complete file that only its owner may reach or read */
+export async function checkRoles(section: string, who: Visitors, file: File): Promise<void> {
+  const [roles, closed] = [documented(section), needingProof()];
+  using channels = new DisposableStack();
+  const open = ({ auth, port }: Visitor) =>
+    channels.adopt(openChannel({ host: "localhost", port, auth }), (channel) => channel.close());
+  const [stranger, administrator] = [open(who.stranger), open(who.administrator)];
+  const users = who.users.map(open);
+  const names = new Map(
+    who.users.map(({ auth }, at) => [users[at], "user" in auth ? auth.user : ""]),
+  );
+  const bareName = who.bareName && open(who.bareName);
+  for (const { name, shape } of allMethods()) {
+    if (name === LOGIN) continue;
+    const ask = (channel: RpcChannel, isLoggedIn = true) =>
+      statusOf(channel, shape, requestFor(name, file, names.get(channel) ?? ""), isLoggedIn);
+    const role = roles.get(name);
+    const withoutLogin = await ask(stranger, false);
+    if (role === "anyone") {
+      assert.ok(!DENIED.has(withoutLogin), `${name} needs no login`);
+      continue;
     }
-  } finally {
-    for (const channel of [stranger, user, administrator]) channel.close();
+    if (role !== undefined) assert.ok(DENIED.has(withoutLogin), `${name}: ${withoutLogin}`);
+    assert.equal(await ask(stranger), "UNAUTHENTICATED", name);
+    if (role === "member") assert.equal(await ask(administrator), "PERMISSION_DENIED", name);
+    if (
+      bareName &&
+      (role === "member" || closed.has(name.split("/")[1] ?? "")) &&
+      role !== undefined
+    )
+      assert.equal(await ask(bareName), "PERMISSION_DENIED", `${name} by a bare name`);
+    for (const user of users) {
+      const status = await ask(user);
+      const isServed = status !== "UNIMPLEMENTED" && status !== "INVALID_ARGUMENT";
+      if (role === undefined) assert.ok(!isServed, `${name} (${status}) is in access.md`);
+      else if (role === "user") assert.ok(!DENIED.has(status), `${name} is for all users`);
+      else assert.equal(status, "PERMISSION_DENIED", name);
+    }
   }
 }

@@ -4,18 +4,23 @@
  * and in the end the namespace and the under store hold exactly what was acknowledged.
  * @module
  */
+
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { BlockWorker } from "../../src/network/proto/gen/block_worker.ts";
+import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
 import { LocalCluster } from "./local_cluster.ts";
+import { relayAsNobody, whyNoOtherAccount } from "./other_account.ts";
 import { buildRelease, hasRelease, LAST_RELEASE } from "./released_build.ts";
 import { listOf } from "./whole_listing.ts";
 
+const STORE_KEY = "secret-of-the-store";
 const UNDER_LOAD = /^\/load(\/|$)/;
 
 const contentOf = (path: string) => path.repeat(100);
@@ -91,6 +96,12 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     const xattr = new Map([["user.colour", Buffer.from("blue")]]);
     await oldFiles.setAttribute("/before/CACHE_THROUGH", { mode: 0o640, isPinned: true, xattr });
     await run("fs", "quota", "set", "--files", "1", "/before");
+    mkdirSync(join(cluster.dir, "second"));
+    const properties = new Map([
+      ["s3a.accessKeyId", "id"],
+      ["s3a.secretKey", STORE_KEY],
+    ]);
+    await oldFiles.mount("/second", join(cluster.dir, "second"), { properties });
     untouched = await listOf(files);
     for (const [build, client] of Object.entries({ old: oldFiles, new: files }))
       for (const writeType of ["ASYNC_THROUGH", "CACHE_THROUGH"] as const)
@@ -157,6 +168,31 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     assert.equal(await textAt(files, "/load/open"), "begun before");
     await expectService();
     await upgrade("worker", 2);
+  });
+
+  test("the cluster ends up closed, and its credentials encrypted", {
+    skip: whyNoOtherAccount,
+  }, async () => {
+    for (const { kind, number, rpcPort } of cluster.processes.nodes) {
+      await cluster.until(`${kind} ${number} is closed`, () =>
+        cluster.log(kind, number).includes("closedAfterUpgrade"),
+      );
+      using relay = await relayAsNobody(rpcPort);
+      const auth = { kind: "simple", user: cluster.user } as const;
+      const stranger: RpcChannel = openChannel({ host: "127.0.0.1", port: relay.port, auth });
+      await assert.rejects(
+        stranger.unary(BlockWorker.methods.ClearMetrics, {}),
+        /may not act as user/,
+      );
+      stranger.close();
+    }
+    await expectService();
+    await cluster.until("a backup lacks the key of the mount", async () => {
+      const { stdout } = await cluster.cli("fsadmin", "backup", "--local", cluster.dir);
+      const [path = ""] = /\/\S+\.rockpool/.exec(stdout) ?? [];
+      const backup = readFileSync(path.replace(/^\/+/, "/"), "latin1");
+      return backup.includes("sealed:1:") && !backup.includes(STORE_KEY);
+    });
   });
 
   test("the namespace and the under store hold exactly what was acknowledged", async (context) => {

@@ -22,10 +22,11 @@ let admin: FileSystem;
 let ann: FileSystem;
 
 before(async () => {
-  const definitions = ["rockpool.worker.permission.check.enabled=true"];
-  cluster = await LocalCluster.start({ masters: 1, workers: 1, definitions });
+  cluster = await LocalCluster.start({ masters: 1, workers: 1 });
   admin = await FileSystem.connect({ masters: cluster.masters });
-  ann = await FileSystem.connect({ masters: cluster.masters, user: "ann" });
+  // With a token, workers check her reads. The owner's account could act as anybody.
+  const token = await admin.tokens.add("ann");
+  ann = await FileSystem.connect({ masters: cluster.masters, user: "ann", token });
 });
 after(async () => {
   await Promise.all([admin?.close(), ann?.close()]);

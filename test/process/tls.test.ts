@@ -27,13 +27,19 @@ import { S3Proxy } from "./s3_proxy.ts";
 const BOTH = "rockpool.security.plain.accepted=true\n";
 const LIMITS = { timeoutMs: 10_000, bytesMax: 1_000_000 };
 
+/** As on several hosts, where the account of a connection does not make a member. */
+const BY_NAME = [
+  "rockpool.security.local.accounts.enabled=false",
+  "rockpool.security.trusted.hosts=127.0.0.1,::1",
+];
+
 describe("TLS", () => {
   let cluster: LocalCluster;
   /** Only the CA, as clients have it. */
   let tls = "";
 
   before(async () => {
-    cluster = await LocalCluster.start({ masters: 3, workers: 1 });
+    cluster = await LocalCluster.start({ masters: 3, workers: 1, definitions: BY_NAME });
     tls = join(cluster.dir, "ca");
   });
   after(async () => {

@@ -91,10 +91,9 @@ function transportCall(call: RawCall): TransportCall {
   const [channelId] = call.metadata.get("channel-id");
   const session = sessionOf(call);
   return {
-    getPeer: () => call.getPeer(),
+    remote: { peer: call.getPeer(), local: "", trust: trustOf(session.socket) },
     channelId: typeof channelId === "string" ? channelId : undefined,
     userAgent: call.metadata.get("user-agent")[0]?.toString(),
-    trust: trustOf(session.socket),
     presence: () => presenceOf(session),
     onCancelled: (tell) => (call as EventEmitter).on("cancelled", tell),
     isAwaited: () => isAwaited(call),
@@ -146,6 +145,8 @@ export class GrpcServer implements RpcServer {
       handlers[path] = this.#handlerOf(method, {
         isAuthenticated: table.isAuthenticated || needsLogin,
         isForMembers: table.isForMembers === true,
+        needsProof: false,
+        revealsSecrets: false,
       });
     }
     this.#server.addService(definition, handlers);

@@ -82,7 +82,7 @@ export const CommonKeys = {
     "SIMPLE",
     {
       scope: "ALL",
-      doc: "SIMPLE: the client names its user; CUSTOM: and proves it by a token or password; NOSASL: nobody is asked",
+      doc: "SIMPLE: names need a proof, except from rockpool.security.trusted.hosts; CUSTOM: they always need one; NOSASL: as SIMPLE, but permissions are off, and trusted hosts need not log in",
     },
   ),
   loginUsername: unsetKeySpec("alluxio.security.login.username", STRING, {

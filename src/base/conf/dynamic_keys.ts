@@ -10,8 +10,8 @@ import { CommonKeys } from "./common_keys.ts";
 import type { Configuration } from "./configuration.ts";
 import { isKnownName, keyOf } from "./keys.ts";
 import { MasterKeys } from "./master_keys.ts";
-import { areLoginsRequired } from "./security_keys.ts";
 import { UserKeys } from "./user_keys.ts";
+import { WorkerKeys } from "./worker_keys.ts";
 
 /** Masters read these whenever they need them. */
 const DYNAMIC: ReadonlySet<string> = new Set(
@@ -78,8 +78,9 @@ export const CLIENT_ADVICE: readonly (readonly [string, string])[] = [
  */
 export function clusterDefaultsOf(configuration: Configuration): ReadonlyMap<string, string> {
   const defaults = new Map(CLIENT_ADVICE);
-  // Only the worker's own account can open block files then.
-  if (areLoginsRequired(configuration)) defaults.set(UserKeys.shortCircuitEnabled.key, "false");
+  // Unless this mode says otherwise, only the worker's own account can open block files.
+  if (((configuration.get(WorkerKeys.dataFolderMode) ?? 0) & 0o011) === 0)
+    defaults.set(UserKeys.shortCircuitEnabled.key, "false");
   for (const name of configuration.setNames()) {
     const text = isHandedToClients(name) ? configuration.text(name) : null;
     if (text !== null) defaults.set(name, text);

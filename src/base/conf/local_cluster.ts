@@ -58,7 +58,12 @@ export function localDefaults(
     origin: "the local cluster",
   });
   const s3 = [assign(S3Keys.s3KeysPath, s3KeysFile), assign(S3Keys.proxyBindHost, LOOPBACK)];
-  if (isNode) return s3;
+  if (isNode)
+    return [
+      ...s3,
+      assign(SecurityKeys.securityDir, `${dir}/conf/security`),
+      assign(SecurityKeys.localAccounts, "true"),
+    ];
   const ports = [S3Keys.proxyPort, RestKeys.pythonPort]
     .map((spec) => assign(spec, String(Number(spec.defaultText) + portOffset)))
     .filter(({ value }) => PORT.parse(value) !== null);

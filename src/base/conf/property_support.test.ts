@@ -130,7 +130,7 @@ test("values that would be dangerous to ignore refuse the start, each with its l
   assert.equal(refusals(site(all), "client").length, 1);
   const type = "alluxio.security.authentication.type";
   assert.throws(() => site({ [type]: "KERBEROS" }), /SIMPLE, NOSASL, CUSTOM/);
-  assert.match(refusals(site({ [type]: "CUSTOM" }))[0]?.message ?? "", /tokens would cross/);
+  assert.match(refusals(site({ [type]: "CUSTOM" }))[0]?.message ?? "", /would send their tokens/);
   const tls = { "alluxio.network.tls.enabled": "true" };
   assert.deepEqual(refusals(site({ [type]: "CUSTOM", ...tls })), []);
 });

@@ -170,7 +170,7 @@ const REFUSALS: readonly Refusal[] = [
     isRefused: (configuration) =>
       configuration.get(CommonKeys.authenticationType) === "CUSTOM" &&
       !configuration.get(SecurityKeys.tlsEnabled),
-    why: "tokens would cross the network unencrypted, and masters and workers prove who they are by certificates",
+    why: "Java clients would send their tokens and passwords unencrypted",
     remedy: `Set ${SecurityKeys.tlsEnabled.key}=true, after bin/alluxio security init`,
   },
   {

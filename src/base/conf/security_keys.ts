@@ -1,5 +1,5 @@
 /**
- * Properties of encrypted connections.
+ * Properties of access and of encrypted connections.
  *
  * Pure.
  * @module
@@ -7,6 +7,7 @@
 
 import { CommonKeys } from "./common_keys.ts";
 import { BOOLEAN, type KeyReader, keySpec, LOCATION, STRING, unsetKeySpec } from "./key_spec.ts";
+import { NETWORKS } from "./networks.ts";
 
 export const SecurityKeys = {
   tlsEnabled: keySpec("alluxio.network.tls.enabled", BOOLEAN, "false", {
@@ -15,7 +16,7 @@ export const SecurityKeys = {
   }),
   securityDir: keySpec("rockpool.security.dir", LOCATION, `\${alluxio.conf.dir}/security`, {
     scope: "ALL",
-    doc: "The folder of ca.pem, cert.pem and key.pem, which `rockpool security init` makes; clients need ca.pem only; read again when they change",
+    doc: "The folder of the cluster key, secrets.key, and for TLS of ca.pem, cert.pem and key.pem; read again when they change",
   }),
   plainAccepted: keySpec("rockpool.security.plain.accepted", BOOLEAN, "false", {
     scope: "SERVER",
@@ -23,42 +24,31 @@ export const SecurityKeys = {
   }),
   loginToken: unsetKeySpec("rockpool.security.token", STRING, {
     scope: "CLIENT",
-    doc: "The token by which a client proves its user, where alluxio.security.authentication.type is CUSTOM; default: that of `rockpool login`",
+    doc: "The token by which a client proves its user; default: that of `rockpool login`",
   }),
-  workerPermissions: unsetKeySpec("rockpool.worker.permission.check.enabled", BOOLEAN, {
+  trustedHosts: keySpec("rockpool.security.trusted.hosts", NETWORKS, "", {
     scope: "SERVER",
-    doc: "Workers let users read and write only the blocks of files for which they have permission; on by default where alluxio.security.authentication.type is CUSTOM",
+    doc: "Addresses and networks, such as 10.0.0.0/24, whose accounts may act under any name without a proof, as Alluxio's client needs; no effect where alluxio.security.authentication.type is CUSTOM",
   }),
-  webLoginEnabled: keySpec(
-    "rockpool.web.login.enabled",
-    BOOLEAN,
-    `\${alluxio.network.tls.enabled}`,
-    {
-      scope: "SERVER",
-      doc: "Ask for a token on the web ports; on the machine itself only where alluxio.security.authentication.type is CUSTOM; health, leader and metrics need none",
-    },
-  ),
+  localAccounts: keySpec("rockpool.security.local.accounts.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "A connection over the loopback proves the account that owns it; true in a local cluster. Unsafe where a proxy or sidecar forwards connections",
+  }),
 } as const;
 
-/** Whether users must prove their names. Accounts of a daemon's own host are then no exception. */
+/** Whether only keys, tokens and passwords count: no network is trusted, and no account. */
 export function areLoginsRequired(configuration: KeyReader): boolean {
   return configuration.get(CommonKeys.authenticationType) === "CUSTOM";
 }
 
-export function doWorkersCheckUsers(configuration: KeyReader): boolean {
-  return configuration.get(SecurityKeys.workerPermissions) ?? areLoginsRequired(configuration);
+export function areAccountsProved(configuration: KeyReader): boolean {
+  return configuration.get(SecurityKeys.localAccounts) && !areLoginsRequired(configuration);
 }
 
 /** Folder of the certificates for outgoing connections; undefined: they are not encrypted. */
 export function dialTls(configuration: KeyReader): string | undefined {
   const isOn = configuration.get(SecurityKeys.tlsEnabled);
   return isOn ? configuration.get(SecurityKeys.securityDir) : undefined;
-}
-
-/** How commands get into web ports. */
-export function webAccess(configuration: KeyReader) {
-  const token = configuration.get(SecurityKeys.loginToken) ?? undefined;
-  return { tls: dialTls(configuration), token };
 }
 
 /** How the ports of a daemon take connections. Where there are certificates, all take TLS. */
@@ -68,4 +58,19 @@ export function serverTls(configuration: KeyReader) {
     folder: configuration.get(SecurityKeys.securityDir),
     isPlainServed: !isOn || configuration.get(SecurityKeys.plainAccepted),
   };
+}
+
+/** The same for the ports that get secrets from members, who encrypt those with the cluster key. */
+export function memberTls(configuration: KeyReader) {
+  return { ...serverTls(configuration), takesKey: true };
+}
+
+/** Where a client finds its certificates and the cluster key. */
+export function connectionSecurity(configuration: KeyReader) {
+  return { tls: dialTls(configuration), securityDir: configuration.get(SecurityKeys.securityDir) };
+}
+
+export function arePermissionsChecked(configuration: KeyReader): boolean {
+  const hasUsers = configuration.get(CommonKeys.authenticationType) !== "NOSASL";
+  return hasUsers && configuration.get(CommonKeys.permissionEnabled);
 }

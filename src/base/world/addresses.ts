@@ -4,6 +4,7 @@
  */
 
 import { lookup } from "node:dns/promises";
+import { BlockList, isIPv6 } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { orTimeout } from "./waiting.ts";
 
@@ -71,4 +72,14 @@ export async function loopbackProblem(
 /** The name of this machine, or its address if that is preferred and there is one. */
 export function ownHost(prefersAddress: boolean): string {
   return (prefersAddress ? visibleAddress() : null) ?? hostname();
+}
+
+/** A test of whether an address is in one of the networks, such as "10.0.0.0/24" or "::1". */
+export function inNetworks(networks: readonly string[]): (address: string) => boolean {
+  const familyOf = (address: string) => (isIPv6(address) ? "ipv6" : "ipv4");
+  const list = new BlockList();
+  for (const [address = "", bits] of networks.map((text) => text.split("/")))
+    if (bits === undefined) list.addAddress(address, familyOf(address));
+    else list.addSubnet(address, Number(bits), familyOf(address));
+  return (address) => list.check(address, familyOf(address));
 }

@@ -23,3 +23,19 @@ export function loginTokenHash(token: string): Uint8Array | null {
 export function loginTokenId(hash: Uint8Array): string {
   return Buffer.from(hash).toString("hex").slice(0, ID_CHARS);
 }
+
+/** A signed token up to its signature. */
+const SIGNED_CLAIMS = /^rp\d\.[\w-]+(?=\.)/;
+const SCRAM_PREFIX = "token.";
+
+/** A token of any kind as a secret of SCRAM: a name by which servers find it, and a password. */
+export function tokenSecret(token: string): { readonly name: string; readonly password: string } {
+  const hash = createHash("sha256").update(token).digest();
+  const name = SIGNED_CLAIMS.exec(token)?.[0] ?? `${SCRAM_PREFIX}${loginTokenId(hash)}`;
+  return { name, password: hash.toString("hex") };
+}
+
+/** The id in the name of such a secret; null for a signed token, and for other names. */
+export function tokenIdIn(name: string): string | null {
+  return new RegExp(`^${SCRAM_PREFIX}([0-9a-f]{${ID_CHARS}})$`).exec(name)?.[1] ?? null;
+}

@@ -93,7 +93,12 @@ class MasterConnection implements MasterPort {
 /** The facts about a user, besides the name, that `connect()` takes. */
 export function proofOf(options: ConnectOptions) {
   const { token, impersonate, via, groups, instanceId = randomUUID() } = options;
-  return { token, via, groups, instanceId, ...(impersonate === undefined ? {} : { impersonate }) };
+  const { securityDir = process.env["ROCKPOOL_SECURITY_DIR"] || undefined } = options;
+  const isLoginOptional = options.authentication === "NOSASL";
+  return {
+    ...{ token, via, groups, instanceId, securityDir, isLoginOptional },
+    ...(impersonate === undefined ? {} : { impersonate }),
+  };
 }
 
 /** @param options `addresses` are checked "host:port" texts; with `inquire` there may be none */

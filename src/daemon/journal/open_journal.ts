@@ -11,7 +11,7 @@ import { CommonKeys } from "../../base/conf/common_keys.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import { formatHostPort, parseHostPort } from "../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
-import { dialTls, serverTls } from "../../base/conf/security_keys.ts";
+import { dialTls, memberTls } from "../../base/conf/security_keys.ts";
 import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
 import { crc32c } from "../../base/kernels/fallback.ts";
 import {
@@ -104,10 +104,14 @@ export type JournalPlace = {
 };
 
 /** For a journal that the masters replicate among themselves. */
-function embeddedPlace({ configuration, scriptFolder }: DaemonContext): JournalPlace {
+function embeddedPlace({ configuration, scriptFolder, upgrade }: DaemonContext): JournalPlace {
   const { members, self } = journalMembership(configuration, isLocalHost);
   const kernelFlavour = configuration.get(CommonKeys.rockpoolCore);
-  const tls = { ...serverTls(configuration), isDialled: dialTls(configuration) !== undefined };
+  const tls = {
+    ...memberTls(configuration),
+    isDialled: dialTls(configuration) !== undefined,
+    upgrading: upgrade.shared,
+  };
   return {
     address: formatHostPort(self),
     addresses: members.map(formatHostPort),

@@ -84,7 +84,7 @@ export class MasterConfiguration implements ConfigurationPort {
     this.standby = new StandbyReporter({
       masters: masterRpcAddresses(configuration),
       inquire: masterInquiry(configuration, world),
-      auth: processCredentials(configuration),
+      auth: processCredentials(context),
       address: own,
       configuration: this,
       startedMs: world.clock.wallMs(),

@@ -19,7 +19,7 @@ import type { DaemonContext } from "../daemon.ts";
 import { EDGE_CLIENT, EdgeFront } from "../edge_front.ts";
 import { edgeSecret } from "../edge_secret.ts";
 import { LazyClient } from "../process_web.ts";
-import { holderIn, tokenRules } from "../web_login.ts";
+import { holderIn, tokenRules } from "../token_users.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";

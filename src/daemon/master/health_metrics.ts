@@ -4,10 +4,7 @@
  */
 
 import type { DegradedWorker } from "../../base/common/worker_faults.ts";
-import { CommonKeys } from "../../base/conf/common_keys.ts";
-import { SecurityKeys } from "../../base/conf/security_keys.ts";
 import type { Family, Reading } from "../../base/telemetry/metrics.ts";
-import type { DaemonContext } from "../daemon.ts";
 import type { MasterHealth } from "./health.ts";
 
 export function healthReadings(health: MasterHealth): readonly Reading[] {
@@ -39,7 +36,7 @@ export function healthReadings(health: MasterHealth): readonly Reading[] {
   ];
 }
 
-export function healthFamilies(health: MasterHealth, { live }: DaemonContext): readonly Family[] {
+export function healthFamilies(health: MasterHealth): readonly Family[] {
   const { activity } = health;
   const byMount = (
     kind: Family["kind"],
@@ -53,9 +50,6 @@ export function healthFamilies(health: MasterHealth, { live }: DaemonContext): r
     label: "mount",
     read: () => health.mounts().map(({ path, ufsUri }) => [path, read(ufsUri)]),
   });
-  // Metrics need no login, so they name directories only where the pages need none either.
-  const arePathsPublic = () =>
-    live.get(CommonKeys.webFileInfoEnabled) && !live.get(SecurityKeys.webLoginEnabled);
   const byWorker = (
     name: string,
     help: string,
@@ -131,15 +125,5 @@ export function healthFamilies(health: MasterHealth, { live }: DaemonContext): r
       "Time that look-ups and first reads took",
       (uri) => activity.totalsOf(uri).timedMs / 1000,
     ),
-    {
-      name: "Rockpool.HotDirectoryBytes",
-      help: "Bytes read in the last hour, for the hottest directories",
-      kind: "gauge",
-      label: "path",
-      read: () =>
-        arePathsPublic()
-          ? health.usage.hotDirectories().map(({ path, readBytes }) => [path, readBytes])
-          : [],
-    },
   ];
 }

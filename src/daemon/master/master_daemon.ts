@@ -22,6 +22,7 @@ import { FirstBackup } from "../../master/backup/first_backup.ts";
 import { requireSoundBackup } from "../../master/backup/restore_at_start.ts";
 import { ClusterClock } from "../../master/health/cluster_clock.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
+import { SINCE } from "../../master/model/rules.ts";
 import { type ClockEvent, ClockExchange } from "../../master/services/clock_exchange.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";
 import type { RpcServer } from "../../network/rpc/service.ts";
@@ -31,6 +32,8 @@ import { hidingJournal } from "../../ufs/hidden_journal.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
+import type { MountedUfs } from "../../ufs/ufs_uri.ts";
+import { requireClusterKey } from "../admission.ts";
 import {
   type Daemon,
   type DaemonContext,
@@ -46,10 +49,12 @@ import { requireOwnPorts } from "../own_ports.ts";
 import { removeLeftovers } from "../stores/leftovers.ts";
 import { StoreSpaces } from "../stores/store_spaces.ts";
 import { groupMapping } from "../users.ts";
+import { backupFiles } from "./backup_files.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { healthFamilies } from "./health_metrics.ts";
 import { masterReadings } from "./metrics.ts";
 import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
+import { MountSealing } from "./mount_sealing.ts";
 import { MasterObservers } from "./observers.ts";
 import { createParts, type MasterParts } from "./parts.ts";
 import { protectFolder } from "./private_folders.ts";
@@ -68,7 +73,7 @@ const METASTORE_COMMIT_DELAY_MS = 50;
 /** Starts and stops the leader's background work with leadership. */
 function followLeadership(
   { journal, persists, copies, loadJobs, rules, clock }: MasterParts,
-  { configuration, telemetry }: DaemonContext,
+  { configuration, telemetry, upgrade }: DaemonContext,
 ): void {
   journal.onLeadership((event) => {
     if (event.kind === "gained") {
@@ -80,6 +85,7 @@ function followLeadership(
       persists.start();
       copies.start();
       loadJobs.start();
+      upgrade.expectMembers();
       rules.start();
     } else {
       telemetry.logger.log("info", "main", "this master is a standby", { term: event.term });
@@ -139,6 +145,7 @@ class MasterDaemon implements Daemon {
   #proof: Timer | null = null;
   #disks: MountDisks | null = null;
   #rootStore: RootStore | null = null;
+  #sealing: MountSealing | null = null;
   #temporaries: TemporaryFiles | null = null;
 
   constructor(context: DaemonContext) {
@@ -158,6 +165,7 @@ class MasterDaemon implements Daemon {
     const stores = UnderStores.of(configuration, temporaries, "master", disks);
     stores.onModeChange = (change) => telemetry.logger.log("info", "ufs", "modeChanged", change);
     const { place, isFresh, rewoundMs, owner } = await journalPlace(this.#context);
+    requireClusterKey(configuration, "master");
     const backup = new FirstBackup(this.#context, stores);
     if (isFresh) await requireSoundBackup(this.#context, backup);
     await requireFreePorts(configuration);
@@ -197,7 +205,9 @@ class MasterDaemon implements Daemon {
     const hidden = await journalFiles(configuration, owner, stores);
     const storeMeters = new StoreMeters(
       world.clock,
-      hidingJournal((uri, properties) => stores.at(uri, properties), hidden),
+      [hidden, backupFiles(configuration)].reduce<MountedUfs>(hidingJournal, (uri, properties) =>
+        stores.at(uri, properties),
+      ),
       stores.sentCountOf,
     );
     this.#rootStore = new RootStore(this.#context, (uri, properties) => stores.at(uri, properties));
@@ -214,6 +224,9 @@ class MasterDaemon implements Daemon {
       rootStore: this.#rootStore,
     });
     this.#parts = parts;
+    const rules = parts.state.view.rules();
+    // Without metadata, a cluster is new, or its level is not known yet.
+    if (rules > 0) this.#context.upgrade.hear(rules < SINCE.provedCallers);
     this.#rootStore.check(parts.state.view);
     parts.condition.onQuorumLost = () => void parts.backups.salvage();
     disks.expectWhere((folder) => isFolderInUse(parts.state.view, folder));
@@ -228,6 +241,7 @@ class MasterDaemon implements Daemon {
       fileSystem: parts.namespace.fileSystem,
     });
     parts.namespace.ttl.onExpired(({ path }) => void objects.removed(path));
+    this.#sealing = new MountSealing(this.#context, parts);
     followLeadership(parts, this.#context);
     parts.journal.onLeadership(({ kind }) => {
       if (kind === "gained") dropLoadedJournal(parts, hidden.uris);
@@ -249,8 +263,7 @@ class MasterDaemon implements Daemon {
       ...{ context: this.#context, parts, watch, rootSpace, startedMs },
     }))
       serve(reading);
-    for (const family of healthFamilies(watch.health, this.#context))
-      telemetry.metrics.serveFamily(family);
+    for (const family of healthFamilies(watch.health)) telemetry.metrics.serveFamily(family);
     const web = await startMasterWeb(this.#context, parts, page, watch, serve);
     this.#web = web;
     const rpc = masterRpcServer(this.#context, parts, page, readings, watch);
@@ -274,12 +287,12 @@ class MasterDaemon implements Daemon {
   }
 
   #compareClocks(parts: MasterParts, page: MasterStatusPage): void {
-    const { configuration, telemetry, world } = this.#context;
+    const { telemetry, world } = this.#context;
     this.#exchange = new ClockExchange({
       clock: this.#clock,
       self: parts.configuration.address,
       group: () => readOr(null, () => page.group()),
-      auth: processCredentials(configuration),
+      auth: processCredentials(this.#context),
       world,
       onEvent: telemetry.listen<ClockEvent>("health", { clockSkewed: "warn" }),
     });
@@ -300,6 +313,10 @@ class MasterDaemon implements Daemon {
     const everyMs = Math.min(wantedMs, CHECK_WORKERS_MS_MAX);
     this.#rootStore?.check(parts.state.view);
     this.#disks?.look();
+    if (readOr(0, () => parts.state.view.rules()) >= SINCE.provedCallers) {
+      this.#context.upgrade.hear(false);
+      this.#sealing?.look();
+    }
     this.#checks = world.timers.after(everyMs, () => {
       parts.blocks.checkWorkers();
       this.#watch?.checkWorkers();

@@ -8,7 +8,7 @@ import { rootUnderStore } from "../../base/conf/cluster.ts";
 import { CommonKeys } from "../../base/conf/common_keys.ts";
 import { formatHostPort } from "../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
-import { doWorkersCheckUsers } from "../../base/conf/security_keys.ts";
+import { arePermissionsChecked } from "../../base/conf/security_keys.ts";
 import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
 import { UserKeys } from "../../base/conf/user_keys.ts";
 import { WorkerKeys } from "../../base/conf/worker_keys.ts";
@@ -196,7 +196,6 @@ function createNamespace(
       writesBack: () => live.get(UserKeys.writeType) === "ASYNC_THROUGH",
       cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
-      signsGrants: doWorkersCheckUsers(configuration),
       leasesDirectories: !configuration.get(MasterKeys.auditLogEnabled),
       stagingPatterns: configuration.get(MasterKeys.persistenceBlacklist),
       stagingDelayMaxMs: configuration.get(MasterKeys.persistenceBlacklistMaxDelay),
@@ -276,7 +275,7 @@ function createPrincipals(
   groups: OsGroupMapping,
 ): Principals {
   return new Principals(groups, {
-    arePermissionsChecked: configuration.get(CommonKeys.permissionEnabled),
+    arePermissionsChecked: arePermissionsChecked(configuration),
     get superGroup() {
       return live.get(CommonKeys.supergroup);
     },
@@ -297,7 +296,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const journal = openJournal(context, place, state, condition, journalTimes);
   // The first listener, so that no work begins in another store than the configured one.
   journal.onLeadership(() => options.rootStore.check(state.view));
-  const control = new WorkerControlClient(processCredentials(configuration));
+  const control = new WorkerControlClient(processCredentials(context));
   const workerHealth = createWorkerHealth(context, journal, late, control);
   const workers = { control, health: workerHealth };
   const namespace = createNamespace(context, options, journal, state, late, workers);
@@ -347,6 +346,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
         reported.address,
         journal.status().members.filter(({ trouble }) => trouble !== "lost").length - 1,
       ),
+    hasUnprovedMembers: () => context.upgrade.hasUnprovedMembers(),
     onEvent: telemetry.listen<RulesEvent>("rules"),
   });
   return {

@@ -3,12 +3,10 @@
  * @module
  */
 
-import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
 import { zookeeperServers } from "../../base/conf/cluster.ts";
-import { CommonKeys } from "../../base/conf/common_keys.ts";
 import { formatHostPort, parseHostPort } from "../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
-import { serverTls } from "../../base/conf/security_keys.ts";
+import { memberTls } from "../../base/conf/security_keys.ts";
 import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
 import type { Reading } from "../../base/telemetry/metrics.ts";
 import { pinnedFileIds } from "../../master/namespace/pinned_files.ts";
@@ -25,11 +23,12 @@ import { ClusterActivity } from "../../network/proto/gen/rockpool_internal.ts";
 import { ClientSessions } from "../../network/proto/gen/sessions.ts";
 import type { RpcServerOptions } from "../../network/rpc/call_runner.ts";
 import { H2Server } from "../../network/rpc/h2_server.ts";
-import { SaslAuthentication, trustingAuthenticator } from "../../network/rpc/sasl.ts";
+import { SaslAuthentication } from "../../network/rpc/sasl.ts";
 import type { RpcServer, ServiceTable } from "../../network/rpc/service.ts";
 import { mountSecrets } from "../../ufs/configured/mount_secrets.ts";
-import { type DaemonContext, endOnBug, impersonationRules, processUser } from "../daemon.ts";
-import { holderIn, passwordCheck } from "../web_login.ts";
+import { loginOptions } from "../admission.ts";
+import { type DaemonContext, endOnBug } from "../daemon.ts";
+import { holderIn } from "../token_users.ts";
 import { metricReading } from "./metrics.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
@@ -105,7 +104,6 @@ function servicePorts(
     loadJobs: parts.loadJobs,
     tokens: parts.tokens,
     quotas: parts.quotas,
-    areUsersProved: context.configuration.get(CommonKeys.authenticationType) === "CUSTOM",
     isServing: parts.isServing,
     principalOf: ({ user, groups }) => principals.principalOf(user, groups),
     pinnedFileIds: () => pinnedFileIds(state.view),
@@ -165,7 +163,7 @@ export function masterRpcServer(
   readings: readonly Reading[],
   watch: MasterObservers,
 ): RpcServer {
-  const { configuration, telemetry, world } = context;
+  const { configuration, telemetry, world, upgrade } = context;
   const log = telemetry.listen<Parameters<NonNullable<RpcServerOptions["onEvent"]>>[0]>("rpc", {
     malformedMessage: "warn",
     peerRefused: "warn",
@@ -174,7 +172,8 @@ export function masterRpcServer(
   const options = {
     messageBytesMax: configuration.get(MasterKeys.maxInboundMessageSize),
     keepalive: KEEPALIVE,
-    tls: serverTls(configuration),
+    tls: memberTls(configuration),
+    onUnprovedMember: (peer: string) => upgrade.noteUnprovedMember(peer),
     onCallEnd: (path: string, status: number, tookMs: number) =>
       telemetry.metrics.countCall(path, status, tookMs),
     onEvent: (event: Parameters<typeof log>[0]) => {
@@ -182,23 +181,20 @@ export function masterRpcServer(
       endOnBug(context, event);
     },
   };
-  const hasLogins = configuration.get(CommonKeys.authenticationType) !== "NOSASL";
   const sasl = new SaslAuthentication({
-    impersonation: impersonationRules(configuration),
+    ...loginOptions(context, holderIn(parts.tokens)),
+    tellUpgrade: () => upgrade.known(),
     groupsOf: (user) => parts.groups.groupsOf(user),
-    ...passwordCheck(context, holderIn(parts.tokens)),
-    staleMs: LOGIN_STALE_MS,
-    handshakeMs: configuration.get(CommonKeys.authenticationTimeout),
     nowMs: () => world.clock.monotonicMs(),
   });
+  upgrade.onEnd(() => sasl.endLogins());
   // Clients of earlier logins may have gone on with another leader. A try that a stalled connection
   // delivers now would undo that.
   parts.journal.onLeadership(({ kind }) => {
     if (kind === "gained") sasl.endLogins();
   });
-  const authenticator = hasLogins ? sasl : trustingAuthenticator(processUser(configuration));
-  const server = new H2Server({ ...options, authenticator });
-  if (hasLogins) server.addService(sasl.table());
+  const server = new H2Server({ ...options, authenticator: sasl });
+  server.addService(sasl.table());
   for (const table of masterServices(servicePorts(context, parts, page, readings, watch)))
     server.addService(observed(table, watch));
   return server;

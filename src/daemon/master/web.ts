@@ -6,7 +6,7 @@
 import { CommonKeys } from "../../base/conf/common_keys.ts";
 import { type Inconsistency, inconsistencies } from "../../base/conf/consistency.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
-import { dialTls, serverTls } from "../../base/conf/security_keys.ts";
+import { memberTls } from "../../base/conf/security_keys.ts";
 import type { Reading } from "../../base/telemetry/metrics.ts";
 import { EDGE_PATH } from "../../front_ends/edge/frame.ts";
 import { forwardingToLeader } from "../../front_ends/web/forward.ts";
@@ -18,11 +18,12 @@ import {
   type WebHandler,
   type WebServer,
 } from "../../front_ends/web/server.ts";
-import { type DaemonContext, machineName } from "../daemon.ts";
+import { type DaemonContext, forwardingEncryption, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";
 import { EventSync } from "../stores/event_sync.ts";
 import { StoreEvents } from "../stores/store_events.ts";
-import { behindLogin, holderIn } from "../web_login.ts";
+import { holderIn } from "../token_users.ts";
+import { behindLogin } from "../web_login.ts";
 import { createMasterEdge } from "./edge_gateway.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
@@ -63,13 +64,13 @@ function byScope(found: readonly Inconsistency[]) {
   );
 }
 
-function viaLeader({ configuration }: DaemonContext, page: MasterStatusPage, handle: WebHandler) {
-  if (!configuration.get(CommonKeys.webForwarding)) return handle;
+function viaLeader(context: DaemonContext, page: MasterStatusPage, handle: WebHandler) {
+  if (!context.configuration.get(CommonKeys.webForwarding)) return handle;
   const target = () => {
     const { role, leader } = page.status();
     return role === "leader" ? null : (leader?.web ?? null);
   };
-  return forwardingToLeader(handle, { target, tls: dialTls(configuration) });
+  return forwardingToLeader(handle, { target, tls: () => forwardingEncryption(context) });
 }
 
 export async function startMasterWeb(
@@ -141,7 +142,7 @@ export async function startMasterWeb(
   const server = await startWebServer({
     bindHost: configuration.get(MasterKeys.webBindHost),
     port: configuration.get(MasterKeys.webPort),
-    tls: serverTls(configuration),
+    tls: memberTls(configuration),
     handle: (request) => edge?.routes(request) ?? pages(request),
     onError: (path, error) => telemetry.logger.log("error", "web", "page failed", { path, error }),
     onUpgrade: (request, socket, head) => {

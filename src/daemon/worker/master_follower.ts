@@ -17,12 +17,13 @@ import { followMasters } from "../zookeeper_masters.ts";
 const KEEPALIVE = { timeMs: 5000, timeoutMs: 5000 };
 
 export function masterFollower(
-  { configuration, world }: DaemonContext,
+  context: DaemonContext,
   onMasters: MembershipOptions["onMasters"],
 ): MasterFollower {
+  const { configuration, world } = context;
   if (configuration.get(MasterKeys.zookeeperEnabled))
     return followMasters(configuration, world, onMasters);
-  const auth = processCredentials(configuration);
+  const auth = processCredentials(context);
   return new Membership({
     configured: masterRpcAddresses(configuration),
     // The first tier may be a RAM disk, which is empty after a reboot.

@@ -7,17 +7,13 @@ import { accessSync, chmodSync, constants } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { EXIT, isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
-import { LOGIN_STALE_MS, TIMER_MS_MAX } from "../../base/common/limits.ts";
+import { TIMER_MS_MAX } from "../../base/common/limits.ts";
 import { masterRpcAddresses, zookeeperServers } from "../../base/conf/cluster.ts";
 import { CommonKeys } from "../../base/conf/common_keys.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
 import { reportOf } from "../../base/conf/report.ts";
-import {
-  areLoginsRequired,
-  doWorkersCheckUsers,
-  serverTls,
-} from "../../base/conf/security_keys.ts";
+import { serverTls } from "../../base/conf/security_keys.ts";
 import { storageTiers } from "../../base/conf/storage_tiers.ts";
 import { UserKeys } from "../../base/conf/user_keys.ts";
 import { TIER_KEYS, WorkerKeys } from "../../base/conf/worker_keys.ts";
@@ -43,22 +39,21 @@ import {
   type WorkerOptions,
   type WorkerProcess,
 } from "../../worker/worker_process.ts";
+import { loginOptions, requireClusterKey } from "../admission.ts";
 import {
   type Daemon,
   type DaemonContext,
   endOnBug,
-  impersonationRules,
   machineName,
   processCredentials,
-  processUser,
   warnOfLoopback,
 } from "../daemon.ts";
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { requireOwnPorts } from "../own_ports.ts";
 import { type S3Service, startWorkerS3, workerS3Ports } from "../s3_service.ts";
 import { removeLeftovers } from "../stores/leftovers.ts";
+import type { HolderOf } from "../token_users.ts";
 import { groupMapping } from "../users.ts";
-import { type HolderOf, passwordCheck } from "../web_login.ts";
 import { BlockDisks } from "./block_disks.ts";
 import { masterFollower } from "./master_follower.ts";
 import { capacityOf, workerReadings } from "./worker_metrics.ts";
@@ -98,8 +93,6 @@ function storageOptions(configuration: Configuration): BlockStoreOptions {
 
 function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOptions {
   const { configuration } = context;
-  const hasLogins = configuration.get(CommonKeys.authenticationType) !== "NOSASL";
-  const user = processUser(configuration);
   const groups = groupMapping(context);
   return {
     hostname: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
@@ -122,18 +115,12 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     },
     masters: masterRpcAddresses(configuration),
     follow: (onMasters) => masterFollower(context, onMasters),
-    credentials: processCredentials(configuration),
-    authentication: hasLogins
-      ? {
-          kind: "simple",
-          impersonation: impersonationRules(configuration),
-          groupsOf: (name) => groups.groupsOf(name),
-          ...passwordCheck(context, holderOf),
-          staleMs: LOGIN_STALE_MS,
-          handshakeMs: configuration.get(CommonKeys.authenticationTimeout),
-        }
-      : { kind: "none", user },
-    areUsersChecked: doWorkersCheckUsers(configuration),
+    credentials: processCredentials(context),
+    authentication: {
+      ...loginOptions(context, holderOf),
+      groupsOf: (name) => groups.groupsOf(name),
+    },
+    upgrade: context.upgrade,
     heartbeatIntervalMs: configuration.get(WorkerKeys.heartbeatInterval),
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,
@@ -146,17 +133,9 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
   };
 }
 
-/** Null: all accounts may open blocks, for short-circuit reads. */
-function folderMode(configuration: Configuration): number | null {
-  return (
-    configuration.get(WorkerKeys.dataFolderMode) ??
-    (areLoginsRequired(configuration) ? 0o700 : null)
-  );
-}
-
-/** Keeps the block store from giving its folders more permissions than `limit`. */
-function withModeLimit(disk: Disk, limit: number | null): Disk {
-  if (limit === null) return disk;
+/** Keeps the block store from opening its folders to other accounts, unless that is configured. */
+function withModeLimit(disk: Disk, configuration: Configuration): Disk {
+  const limit = configuration.get(WorkerKeys.dataFolderMode) ?? 0o700;
   return { ...disk, makeDirectory: (path, mode) => disk.makeDirectory(path, mode & limit) };
 }
 
@@ -231,7 +210,7 @@ class WorkerDaemon implements Daemon {
     );
     this.#worker = createWorker(this.#options, {
       world,
-      disk: withModeLimit(this.#disks.disk, folderMode(configuration)),
+      disk: withModeLimit(this.#disks.disk, configuration),
       ufs: meters.open,
       storeMetrics: () => meters.metrics(),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
@@ -253,6 +232,7 @@ class WorkerDaemon implements Daemon {
 
   async start() {
     const { configuration, telemetry } = this.#context;
+    requireClusterKey(configuration, "worker");
     await this.#prepare();
     // Loaded by the first read, it could make this worker miss the pings of its peers.
     if (/^s3a?:/.test(configuration.get(MasterKeys.rootUfs))) await loadSdk();

@@ -10,7 +10,7 @@ import { CommonKeys } from "../../base/conf/common_keys.ts";
 import type { Configuration } from "../../base/conf/configuration.ts";
 import { formatHostPort, type HostPort, parseHostPort } from "../../base/conf/key_spec.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
-import { serverTls } from "../../base/conf/security_keys.ts";
+import { memberTls } from "../../base/conf/security_keys.ts";
 import { WorkerKeys } from "../../base/conf/worker_keys.ts";
 import type { CachedFile, WorkerStatus } from "../../front_ends/web/api_types.ts";
 import { askForLeader } from "../../front_ends/web/leader_client.ts";
@@ -159,7 +159,7 @@ export async function startWorkerWeb(
   const server = await startWebServer({
     bindHost: configuration.get(WorkerKeys.webBindHost),
     port: configuration.get(WorkerKeys.webPort),
-    tls: serverTls(configuration),
+    tls: memberTls(configuration),
     handle: behindLogin(
       context,
       (hash) => worker.holderOf(hash),

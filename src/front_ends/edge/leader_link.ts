@@ -14,7 +14,7 @@ import {
 import { formatHostPort, type HostPort } from "../../base/conf/key_spec.ts";
 import { retry, settlesWithin } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import { dial } from "../../network/tls/dial.ts";
+import { dial, type Encryption } from "../../network/tls/dial.ts";
 import { crcOf } from "./chunks.ts";
 import { type Crc, EDGE_PATH, PROTOCOL_VERSION } from "./frame.ts";
 import { Overloaded } from "./memory_budget.ts";
@@ -37,8 +37,8 @@ export type LinkOptions = {
   readonly leader: () => HostPort | null | Promise<HostPort | null>;
   /** Called when that master has not answered as the leader. */
   readonly onDoubt?: () => void;
-  /** Folder of the certificates; undefined: connections are not encrypted. */
-  readonly tls: string | undefined;
+  /** Connections are encrypted, since they carry the tokens of clients. */
+  readonly tls: () => Encryption;
   readonly crc: Crc;
 };
 
@@ -82,7 +82,7 @@ export class LeaderLink {
   constructor(options: LinkOptions) {
     this.#options = options;
     const createConnection = ({ host, port }: HostPort) =>
-      dial({ host, port, noDelay: true }, options.tls);
+      dial({ host, port, noDelay: true }, options.tls());
     Object.assign(this.#agent, { createConnection });
   }
 
@@ -160,7 +160,7 @@ export class LeaderLink {
    * The caller has checked its `Host` and `Origin`.
    */
   tunnel(leader: HostPort, { headers }: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const upstream = dial({ ...leader, noDelay: true }, this.#options.tls);
+    const upstream = dial({ ...leader, noDelay: true }, this.#options.tls());
     const kept = Object.entries({ ...headers, host: formatHostPort(leader) });
     const lines = kept.filter(([name]) => name !== "origin").map((pair) => pair.join(": "));
     upstream.write(`GET ${EDGE_PATH}?errors=frames HTTP/1.1\r\n${lines.join("\r\n")}\r\n\r\n`);

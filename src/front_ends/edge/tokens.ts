@@ -127,7 +127,11 @@ export function signToken(given: TokenClaims, secret: Uint8Array): string {
   });
   const unsized = scope === undefined ? SIGNED_PREFIX : SCOPED_PREFIX;
   const prefix = writeBytesMax === undefined ? unsized : SIZED_PREFIX;
-  const text = `${prefix}.${Buffer.from(claims).toString("base64url")}`;
+  return withSignature(`${prefix}.${Buffer.from(claims).toString("base64url")}`, secret);
+}
+
+/** Completes a signed token. @param text its prefix and claims */
+export function withSignature(text: string, secret: Uint8Array): string {
   return `${text}.${macOf(text, secret).toString("base64url")}`;
 }
 
@@ -145,6 +149,16 @@ function scopeOf({ folder, file }: Readonly<Record<string, unknown>>): Scope | n
 
 const fieldsOf = (claims: string): Readonly<Record<string, unknown>> =>
   JSON.parse(Buffer.from(claims, "base64url").toString());
+
+/** Whether a stranger's text is a signed token without its signature, with readable claims. */
+export function hasClaims(text: string): boolean {
+  const [, claims = "", ...rest] = text.split(".");
+  try {
+    return SIGNED_TOKEN.test(text) && rest.length === 0 && fieldsOf(claims)["user"] !== undefined;
+  } catch {
+    return false;
+  }
+}
 
 /** Null unless the claims have all the limits that their prefix promises. */
 function limitsOf(prefix: string, fields: Readonly<Record<string, unknown>>) {

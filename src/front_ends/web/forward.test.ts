@@ -14,7 +14,10 @@ test("a standby forwards what only the leader answers, and never in a circle", a
     plainText(201, search + (await readBody(body, 99))),
   );
   const own: WebHandler = ({ path }) => plainText(path === "/own" ? 200 : 503, "standby");
-  const standby = await serve(t, forwardingToLeader(own, { target: () => leader, tls: undefined }));
+  const standby = await serve(
+    t,
+    forwardingToLeader(own, { target: () => leader, tls: () => undefined }),
+  );
   const ask = async (path: string, init = {}) => {
     const answer = await fetch(`http://${standby}${path}`, init);
     return `${answer.status} ${(await answer.text()).trim()}`;

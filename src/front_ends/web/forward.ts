@@ -4,18 +4,17 @@
  */
 import { once } from "node:events";
 import { type IncomingHttpHeaders, type IncomingMessage, request as send } from "node:http";
-import { dial } from "../../network/tls/dial.ts";
+import { dial, type Encryption } from "../../network/tls/dial.ts";
 import { FOR_ANYBODY, type WebHandler, type WebReply, type WebRequest } from "./server.ts";
 
 /** Two masters may take each other for the leader for a moment. */
-const FORWARDED = "x-rockpool-forwarded";
+export const FORWARDED = "x-rockpool-forwarded";
 const HOP_BY_HOP = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "expect"]);
 
 export type Forwarding = {
   /** "host:port" of the leader's web port; null to answer here. */
   readonly target: () => string | null;
-  /** Folder of the certificates; undefined: the connection is not encrypted. */
-  readonly tls: string | undefined;
+  readonly tls: () => Encryption;
 };
 
 function endToEnd(headers: IncomingHttpHeaders): Record<string, string> {
@@ -23,11 +22,7 @@ function endToEnd(headers: IncomingHttpHeaders): Record<string, string> {
   return Object.fromEntries(kept.map(([name, value]) => [name, String(value)]));
 }
 
-async function forward(
-  request: WebRequest,
-  target: string,
-  tls: string | undefined,
-): Promise<WebReply> {
+async function forward(request: WebRequest, target: string, tls: Encryption): Promise<WebReply> {
   const { method, path, search, headers, body, signal } = request;
   const colon = target.lastIndexOf(":");
   const address = {
@@ -54,15 +49,17 @@ async function forward(
 }
 
 /**
- * Forwards what `handle` refuses with 503. The leader trusts this master's certificate, so the
- * login must be checked before.
+ * Forwards what `handle` refuses with 503. The leader trusts this master, so the login must be
+ * checked before, and requests without one stay here.
  */
 export function forwardingToLeader(handle: WebHandler, { target, tls }: Forwarding): WebHandler {
   return async (request) => {
     const leader =
-      FORWARDED in request.headers || FOR_ANYBODY.includes(request.path) ? null : target();
+      FORWARDED in request.headers || request.isAnonymous || FOR_ANYBODY.includes(request.path)
+        ? null
+        : target();
     const reply = await handle(request);
     if (leader === null || reply?.status !== 503) return reply;
-    return forward(request, leader, tls).catch(() => reply);
+    return forward(request, leader, tls()).catch(() => reply);
   };
 }

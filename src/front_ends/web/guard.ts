@@ -2,7 +2,7 @@
  * Decides which requests may read or change something over the web port. Allowed are programs, and
  * pages that this process itself served.
  *
- * As in Alluxio there are no logins. So pages of other sites, opened in a browser on the network,
+ * A browser is logged in by its cookie, or by its account. So pages of other sites that it shows
  * must be unable to read or change anything. Browsers do not let such a page read answers from
  * another origin, or send the accepted content types without asking first, which is refused. The
  * page's site is visible in `Origin` and `Sec-Fetch-Site`, and in `Host` if it directs its own name

@@ -10,11 +10,15 @@ const USERS = new Map([
   ["reader-token", { user: "root", canWrite: false }],
   ["ann-token", { user: "ann", canWrite: true }],
 ]);
-const handle = withLogin(() => plainText(200, "the page"), {
-  userOf: (token) => USERS.get(token) ?? null,
-  isLoopbackTrusted: true,
-  isAdministrator: async (user) => user === "root",
-});
+const handle = withLogin(
+  ({ isAnonymous }) => plainText(200, isAnonymous ? "no names" : "the page"),
+  {
+    userOf: (token) => USERS.get(token) ?? null,
+    provesAccounts: true,
+    sessionFor: (link) => (link === "fresh" ? "admin-token" : null),
+    isAdministrator: async (user) => user === "root",
+  },
+);
 
 async function ask(
   path: string,
@@ -38,6 +42,7 @@ async function ask(
   return reply;
 }
 
+const ofOwner = { peerUid: async () => process.geteuid?.() ?? 0 };
 const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
 
 test("requests from elsewhere need a token of an administrator", async () => {
@@ -51,10 +56,12 @@ test("requests from elsewhere need a token of an administrator", async () => {
     [files, { ...bearer("reader-token"), method: "POST" }, 403],
     [files, { headers: { cookie: "a=b; rockpool-login=admin-token" } }, 200],
     [files, { isMember: true }, 200],
-    [files, { peer: "127.0.0.1:5000" }, 200],
-    [files, { peer: "::ffff:127.0.0.1:5000" }, 200],
-    [files, { peer: "::1:5000" }, 200],
-    [files, { peer: "127.0.0.1:5000", headers: { "x-forwarded-for": "192.0.2.7" } }, 401],
+    [files, ofOwner, 200],
+    [files, { peerUid: async () => 65_534 }, 401],
+    [files, { ...ofOwner, headers: { "x-forwarded-for": "192.0.2.7" } }, 401],
+    [files, { ...ofOwner, headers: { "x-rockpool-forwarded": "1" } }, 401],
+    ["/", {}, 200],
+    ["/api/v1/rockpool/health", { method: "POST" }, 401],
     ["/healthz", {}, 200],
     ["/leader", {}, 200],
     ["/metrics/prometheus/", {}, 200],
@@ -66,7 +73,7 @@ test("requests from elsewhere need a token of an administrator", async () => {
 });
 
 test("a browser gets a page that asks for the token, and keeps it in a cookie", async () => {
-  const page = await ask("/", { headers: { accept: "text/html,*/*" } });
+  const page = await ask("/api/v1/master/download", { headers: { accept: "text/html,*/*" } });
   assert.equal(page.status, 401);
   assert.match(String(page.body), /<form method="post" action="\/login">/);
   const logIn = (token: string, isEncrypted = true) =>
@@ -83,11 +90,29 @@ test("a browser gets a page that asks for the token, and keeps it in a cookie", 
   assert.match(String((await logIn("ann-token")).body), /no administrator/);
 });
 
+test("the overview is for anybody, and names files only to administrators", async () => {
+  const health = "/api/v1/rockpool/health";
+  for (const given of [{}, bearer("ann-token"), bearer("wrong")])
+    assert.equal((await ask(health, given)).body, "no names\n");
+  for (const given of [ofOwner, bearer("reader-token")])
+    assert.equal((await ask(health, given)).body, "the page\n");
+});
+
+test("a link is exchanged for a cookie, which the owner's account does not need", async () => {
+  const open = (link: string, given = {}) =>
+    ask("/login", { query: new URLSearchParams({ link }), ...given });
+  assert.match((await open("fresh")).headers?.["set-cookie"] ?? "", /^rockpool-login=admin-token;/);
+  assert.match(String((await open("old")).body), /too old/);
+  assert.deepEqual((await open("old", ofOwner)).headers, { location: "/" });
+});
+
 test("with a directory, the page exchanges a password for a token", async () => {
   const made: string[] = [];
   const withPasswords = withLogin(() => plainText(200, "the page"), {
     userOf: (token) => USERS.get(token) ?? null,
     isAdministrator: async (user) => user === "root",
+    provesAccounts: false,
+    sessionFor: () => null,
     passwords: {
       async isRight(_user, password) {
         if (password === "silence") throw new RockpoolError("UNAUTHENTICATED", "no answer");

@@ -1,14 +1,15 @@
 /**
- * Logins on the web port: a request needs a token.
+ * Logins on the web port: files, logs, configuration and actions need an administrator.
  *
  * Programs send it as `Authorization: Bearer TOKEN`. A browser gets a page that asks for it, and
  * keeps it in a cookie, which pages of other sites cannot use. Where a directory knows passwords,
- * the page takes one, too, and exchanges it for a token. No token is needed by masters and workers
- * with their certificates, and for what shows nothing of files.
+ * the page takes one, too, and exchanges it for a token. Members of the cluster need none, nor does
+ * the owner of a local cluster. Anybody gets the overview, without the names of files.
  * @module
  */
 import { isRockpoolError } from "../../base/common/errors.ts";
-import { isLoopbackAddress } from "../../base/world/addresses.ts";
+import { isOwnerUid } from "../../base/world/peer_account.ts";
+import { FORWARDED } from "./forward.ts";
 import {
   FOR_ANYBODY,
   plainText,
@@ -33,8 +34,10 @@ export type PasswordLogin = {
 export type LoginRules = {
   /** @returns null when the token is not known. @throws RockpoolError when tokens cannot be read */
   readonly userOf: (token: string) => WebUser | null | Promise<WebUser | null>;
-  /** Lets this host's accounts in without a token, where the RPC ports believe any name. */
-  readonly isLoopbackTrusted?: boolean;
+  /** The token that a login link stands for; null when the link is not valid. */
+  readonly sessionFor: (link: string) => string | null;
+  /** Lets the accounts of this process and of root in without a token. */
+  readonly provesAccounts: boolean;
   /** Left out: there are tokens only. */
   readonly passwords?: PasswordLogin;
   /** Whether a user may see everything, as the pages do. */
@@ -45,13 +48,16 @@ const LOGIN = "/login";
 const COOKIE = "rockpool-login";
 const BODY_BYTES_MAX = 4096;
 /** Metrics, the page itself without its data, and edge clients, which have logins of their own. */
-const OPEN = /^\/(metrics|assets|edge)(\/|$)/;
+const OPEN = /^\/($|(metrics|assets|edge)(\/|$))/;
+/** The data of the overview. For a request without a login, it names no file. */
+const OVERVIEW =
+  /^\/api\/v1\/(rockpool\/(status|health)|(master|worker)\/(operations|webui_(init|overview|workers|masters|metrics)))$/;
 /** A proxy on this machine passes on requests from elsewhere. */
-const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip"];
+const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-real-ip", FORWARDED];
 
-function isFromHere({ peer, headers }: WebRequest): boolean {
-  const address = peer.slice(0, peer.lastIndexOf(":"));
-  return isLoopbackAddress(address) && PROXY_HEADERS.every((name) => headers[name] === undefined);
+async function isOfOwner({ headers, peerUid }: WebRequest, rules: LoginRules): Promise<boolean> {
+  if (!rules.provesAccounts || PROXY_HEADERS.some((name) => name in headers)) return false;
+  return isOwnerUid((await peerUid?.()) ?? null);
 }
 
 function tokenOf({ headers }: WebRequest): string | null {
@@ -80,7 +86,7 @@ ${passwords === undefined ? TOKEN_FIELD : PASSWORD_FIELDS}
 <button>Log in</button>
 </form>
 <p role="status">${problem}</p>
-<p>An administrator makes a token on a host of the cluster: <code>rockpool token add USER</code></p>
+<p>On a host of the cluster, <code>rockpool info report</code> prints a link that logs you in, and <code>rockpool token add USER</code> makes a token.</p>
 </html>
 `;
   return {
@@ -119,8 +125,18 @@ async function logInByPassword(
   }
 }
 
+async function logInByLink(request: WebRequest, rules: LoginRules): Promise<WebReply> {
+  const link = request.query.get("link");
+  if (link === null) return loginPage("", rules);
+  // Browsers send a cookie to all ports of a host, so none is set where none is needed.
+  if (await isOfOwner(request, rules)) return redirect("/");
+  const session = rules.sessionFor(link);
+  if (session === null) return loginPage("This link is too old, or of another cluster.", rules);
+  return sessionWith(session, request);
+}
+
 async function logIn(request: WebRequest, rules: LoginRules): Promise<WebReply> {
-  if (request.method !== "POST") return loginPage("", rules);
+  if (request.method !== "POST") return logInByLink(request, rules);
   const fields = new URLSearchParams(await readBody(request.body, BODY_BYTES_MAX));
   const [name, password] = [fields.get("user")?.trim() ?? "", fields.get("token") ?? ""];
   const token = password.trim();
@@ -144,7 +160,10 @@ async function refusalFor(request: WebRequest, rules: LoginRules): Promise<WebRe
     if (isBrowser)
       return loginPage(token === null ? "" : "The token is not valid any more.", rules);
     return {
-      ...plainText(401, "Send a token: Authorization: Bearer TOKEN (rockpool token add USER)"),
+      ...plainText(
+        401,
+        "This needs a login. Open /login, or send Authorization: Bearer TOKEN (rockpool token add USER)",
+      ),
       headers: { "www-authenticate": "Bearer" },
     };
   }
@@ -160,9 +179,10 @@ export function withLogin(handle: WebHandler, rules: LoginRules): WebHandler {
   return async (request) => {
     const { path, isMember } = request;
     if (path === LOGIN) return logIn(request, rules);
-    const isOpen = FOR_ANYBODY.includes(path) || OPEN.test(path);
-    const isTrusted = isMember || (rules.isLoopbackTrusted === true && isFromHere(request));
-    if (isOpen || isTrusted) return handle(request);
-    return (await refusalFor(request, rules)) ?? handle(request);
+    if (isMember || FOR_ANYBODY.includes(path) || OPEN.test(path)) return handle(request);
+    const refusal = (await isOfOwner(request, rules)) ? null : await refusalFor(request, rules);
+    if (refusal === null) return handle(request);
+    const isOverview = request.method === "GET" && OVERVIEW.test(path);
+    return isOverview ? handle({ ...request, isAnonymous: true }) : refusal;
   };
 }

@@ -417,8 +417,20 @@ async function data({ query }: WebRequest, source: MasterSource): Promise<WebRep
   });
 }
 
-function statusDocument(source: MasterSource): WebReply {
-  const master = source.status();
+/** Without the options of mounts, and the errors of workers, which may name files. */
+function forAnybody(status: MasterStatus): MasterStatus {
+  return {
+    ...status,
+    mounts: status.mounts.map((mount) => ({ ...mount, properties: {} })),
+    workers: status.workers.map(({ fault, ...worker }) => ({
+      ...worker,
+      ...(fault && { fault: { ...fault, text: FAULT_NAMES[fault.cause] } }),
+    })),
+  };
+}
+
+function statusDocument(source: MasterSource, { isAnonymous }: WebRequest): WebReply {
+  const master = isAnonymous ? forAnybody(source.status()) : source.status();
   const document: StatusDocument = {
     kind: "master",
     settings: source.settings(),
@@ -465,7 +477,7 @@ class MasterApi {
     const source = this.#source;
     switch (request.path) {
       case "/api/v1/rockpool/status":
-        return statusDocument(source);
+        return statusDocument(source, request);
       case `${API}info`:
         return info(source);
       case `${API}webui_init`:

@@ -7,6 +7,7 @@
  * pages, guess their content types, or run scripts in them.
  * @module
  */
+
 import { isUtf8 } from "node:buffer";
 import {
   createServer,
@@ -20,6 +21,7 @@ import { type Duplex, Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { onHangUp, pollSockets } from "../../base/world/hang_up.ts";
+import { peerUid } from "../../base/world/peer_account.ts";
 import { guard, PLAIN_REFUSAL, type ServerTls, trustOf } from "../../network/tls/acceptor.ts";
 import { Connections } from "./connections.ts";
 import { IncomingRequest } from "./incoming_request.ts";
@@ -42,8 +44,12 @@ export type WebRequest = {
   /** "host:port" of the client. */
   readonly peer: string;
   readonly isEncrypted: boolean;
-  /** The client has shown a certificate of the cluster. */
+  /** The client has the cluster's key, or one of its certificates. */
   readonly isMember: boolean;
+  /** The account that owns the connection; null for one from another host. */
+  readonly peerUid?: () => Promise<number | null>;
+  /** The client is no administrator, so the answer must name no file. */
+  readonly isAnonymous?: boolean;
   /** Fires when the client is gone. */
   readonly signal: AbortSignal;
   /**
@@ -238,6 +244,12 @@ export function pathParameter({ query, search }: WebRequest, name = "path"): str
   return query.get(name) ?? "";
 }
 
+const peerUids = new WeakMap<Socket, Promise<number | null>>();
+
+function uidOf({ remoteAddress, remotePort, localAddress, localPort }: Socket) {
+  return peerUid({ peer: `${remoteAddress}:${remotePort}`, local: `${localAddress}:${localPort}` });
+}
+
 async function replyTo(
   incoming: IncomingMessage,
   own: Pick<WebRequest, "signal" | "meter" | "disconnect">,
@@ -270,6 +282,7 @@ async function replyTo(
       peer: `${remoteAddress}:${remotePort}`,
       isEncrypted: trust === "member" || trust === "encrypted",
       isMember: trust === "member",
+      peerUid: () => peerUids.getOrInsertComputed(incoming.socket, uidOf),
       ...own,
     });
     return reply ?? plainText(404, "There is no such page");

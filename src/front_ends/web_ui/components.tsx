@@ -198,6 +198,12 @@ export function WebLink(props: { readonly web: string; readonly children: Compon
 /** Shows why a request failed. If only the leader can answer it, links to the leader. */
 export function Failure(props: { readonly error: Error }) {
   const { error } = props;
+  if (error instanceof ApiError && error.status === 401)
+    return (
+      <Notice mood="bad">
+        This page is for administrators. <a href="/login">Log in</a>
+      </Notice>
+    );
   if (error instanceof ApiError && error.needsLeader)
     return (
       <Notice mood="warn">

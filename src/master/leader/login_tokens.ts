@@ -12,7 +12,12 @@ import { clusterMs } from "../../base/world/cluster_time.ts";
 import { loginTokenId } from "../../base/world/login_token.ts";
 import type { Clock } from "../../base/world/ports.ts";
 import type { Call, Principal } from "../model/api.ts";
-import { type LoginToken, loginTokenOf, loginTokens } from "../model/login_token.ts";
+import {
+  type LoginToken,
+  loginTokenStartingWith,
+  loginTokens,
+  type StoredToken,
+} from "../model/login_token.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
 export type NewToken = Omit<LoginToken, "createdMs"> & { readonly hash: Uint8Array };
@@ -31,9 +36,9 @@ export class LoginTokens {
     this.#parts = parts;
   }
 
-  /** The token with this SHA-256; null when there is none, or its time is over. */
-  find(hash: Uint8Array): LoginToken | null {
-    const token = loginTokenOf(this.#parts.rows, hash);
+  /** The token with this SHA-256, or id; null when there is none, or its time is over. */
+  find(hash: Uint8Array): StoredToken | null {
+    const token = loginTokenStartingWith(this.#parts.rows, hash);
     return token === null || this.#isOver(token) ? null : token;
   }
 

@@ -4,7 +4,8 @@
  * A leader adopts the minimum level before it serves, whichever masters are up: all builds that may
  * run beside this one know it, and any other exits at that entry without applying it. It adopts the
  * newest level once all masters know it, and checks that every second. It also waits for masters
- * that are down, since with the previous release they could not read later entries.
+ * that are down, since with the previous release they could not read later entries. The level that
+ * closes the cluster also waits for the workers.
  * @module
  */
 import { messageOf } from "../../base/common/errors.ts";
@@ -13,7 +14,7 @@ import type { OpeningCommand } from "../../consensus/journal/api/journal_system.
 import type { MasterState } from "../commands/state_machine.ts";
 import { encodeEntry } from "../model/command.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
-import { MINIMUM_RULES, RULES } from "../model/rules.ts";
+import { MINIMUM_RULES, RULES, SINCE } from "../model/rules.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
 const LOOK_MS = 1000;
@@ -47,6 +48,8 @@ export type RulesAdoptionParts = {
   readonly timers: Timers;
   /** Whether every other master has reported that it knows these rules. */
   readonly doAllKnow: (rules: number) => boolean;
+  /** Whether masters or workers without the cluster key may still run. */
+  readonly hasUnprovedMembers: () => boolean;
   readonly onEvent: (event: RulesEvent) => void;
 };
 
@@ -69,11 +72,12 @@ export class RulesAdoption {
   }
 
   #look(): void {
-    const { state, timers, doAllKnow } = this.#parts;
+    const { state, timers, doAllKnow, hasUnprovedMembers } = this.#parts;
     const isNamespace = hasNamespace(state.view);
     if (isNamespace && state.view.rules() >= RULES) return;
     this.#timer = timers.after(LOOK_MS, () => this.#look());
-    if (isNamespace && doAllKnow(RULES)) void this.#adopt(RULES);
+    const rules = hasUnprovedMembers() ? SINCE.provedCallers - 1 : RULES;
+    if (isNamespace && state.view.rules() < rules && doAllKnow(rules)) void this.#adopt(rules);
   }
 
   async #adopt(rules: number): Promise<void> {

@@ -47,6 +47,8 @@ export type Call = {
    * confined to a directory. Left out: links to files are followed.
    */
   readonly links?: "kept" | "refused";
+  /** Workers check this caller's reads, so its directory leases bring read grants. */
+  readonly needsGrants?: boolean;
   /** "host:port" of the connection on which an operation came. */
   readonly peer?: string;
   /** Time since the first try of a repeated operation, if its client tells it. */

@@ -1,8 +1,8 @@
 /**
  * Tokens by which users and programs log in: their rows in the journaled state. Pure.
  *
- * Only the SHA-256 of a token is stored. Nobody can log in with it, and a look-up by it tells
- * nothing about other tokens.
+ * Only the SHA-256 of a token is stored, and a look-up by it tells nothing about other tokens. It
+ * is the token's password for SCRAM, so without TLS it must stay as secret as the token.
  *
  * ```
  * f8 hash:32                   → u8 version (1), then the fields of {@link loginToken} in their order
@@ -48,4 +48,18 @@ export function loginTokens(rows: KeyValueReader): StoredToken[] {
 export function loginTokenOf(rows: KeyValueReader, hash: Uint8Array): LoginToken | null {
   const value = rows.get(loginTokenKey(hash));
   return value === undefined ? null : loginTokenRow.decode(value);
+}
+
+/** The first token whose hash begins with these bytes. */
+export function loginTokenStartingWith(
+  rows: KeyValueReader,
+  start: Uint8Array,
+): StoredToken | null {
+  for (const { key, value } of rows.range({ start: loginTokenKey(start), end: KEYS.end })) {
+    const hash = key.slice(1);
+    return start.every((byte, at) => byte === hash[at])
+      ? { hash, ...loginTokenRow.decode(value) }
+      : null;
+  }
+  return null;
 }

@@ -9,7 +9,7 @@ import { at, CREATE_FILE, until } from "../namespace/master_fixture.ts";
 import { ConfigReports, revisionOfRules } from "../services/config_reports.ts";
 import { decodeEntry } from "./command.ts";
 import { lastOf } from "./inode_tree.ts";
-import { MINIMUM_RULES, RULES } from "./rules.ts";
+import { MINIMUM_RULES, RULES, SINCE } from "./rules.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -96,6 +96,7 @@ test("new rules are adopted once every other master reports that it knows them",
   const events: RulesEvent[] = [];
   const proposer = new Proposer(master.journal, master.state, master.world.clock);
   const asked: number[] = [];
+  let hasOldWorker = true;
   const adoption = new RulesAdoption({
     state: released.state,
     proposer: {
@@ -107,6 +108,7 @@ test("new rules are adopted once every other master reports that it knows them",
     },
     timers: master.world.timers,
     doAllKnow: (rules) => reports.doAllKnow(rules, "m1:19998", 2),
+    hasUnprovedMembers: () => hasOldWorker,
     onEvent: (event) => events.push(event),
   });
   adoption.start();
@@ -120,11 +122,19 @@ test("new rules are adopted once every other master reports that it knows them",
   assert.deepEqual(asked, []);
   said("m3:19998", revisionOfRules(RULES));
   look();
-  await until(() => events.length > 0);
-  assert.deepEqual(events, [{ kind: "rulesAdopted", rules: RULES }]);
+  look();
+  assert.deepEqual(
+    asked,
+    [SINCE.provedCallers - 1],
+    "a worker without the key keeps the cluster open",
+  );
+  hasOldWorker = false;
+  look();
+  await until(() => events.length > 1);
+  assert.deepEqual(events.at(-1), { kind: "rulesAdopted", rules: RULES });
   assert.equal(released.state.view.rules(), RULES);
   look();
-  assert.deepEqual(asked, [RULES]);
+  assert.deepEqual(asked, [SINCE.provedCallers - 1, RULES]);
 });
 
 test("a directory whose stored file has left loses its mark", () => {

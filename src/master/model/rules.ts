@@ -22,7 +22,7 @@ import { RockpoolError } from "../../base/common/errors.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../base/kv/kv.ts";
 
 /** The newest rules that this build knows. */
-export const RULES = 17;
+export const RULES = 18;
 
 /**
  * The level of the oldest build that may run beside this one. A leader adopts it before it serves,
@@ -91,6 +91,9 @@ export const SINCE = {
   surplusBlocks: 17,
   /** Directories get the sticky bit of their store, and a sync restricts modes. */
   storeModes: 17,
+
+  /** No entry changes. Masters admit no process without a proof, which ends an upgrade. */
+  provedCallers: 18,
 } as const;
 
 /** Whether commands are applied only after their under store has changed. */

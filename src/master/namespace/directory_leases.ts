@@ -26,7 +26,6 @@ const REFUSED: DirectoryLease = { children: [], durationMs: 0 };
 type Parts = NamespaceParts & {
   readonly sessions: Pick<Sessions, "watch" | "cover" | "grantSigner" | "whenVisible">;
   readonly leasesDirectories: boolean;
-  readonly signsGrants: boolean;
 };
 
 /** The first entries, and at least one. */
@@ -63,7 +62,7 @@ export class DirectoryLeases {
     const tookMs = world.clock.monotonicMs() - calledMs;
     const durationMs = Math.max(0, Math.floor(freshMs + tookMs));
     const sign =
-      this.#parts.signsGrants && inode.childCount > 0
+      call.needsGrants === true && inode.childCount > 0
         ? sessions.grantSigner(call.principal, chain)
         : null;
     const absenceMs = Math.floor(

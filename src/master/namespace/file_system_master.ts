@@ -78,8 +78,6 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly localHost: string | null;
     /** False: every open reaches the leader, and so its audit log. */
     readonly leasesDirectories: boolean;
-    /** Whether directory leases bring read grants, for workers that check permissions. */
-    readonly signsGrants: boolean;
     /** When `journal repair` last gave up entries of this master's journal; 0 for never. */
     readonly rewoundMs: number;
   };
@@ -103,7 +101,6 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   umask: () => 0o022,
   localHost: null,
   leasesDirectories: true,
-  signsGrants: false,
   awaitsRestore: false,
   rewoundMs: 0,
   stagingPatterns: [],
@@ -209,7 +206,6 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       ...calls,
       sessions,
       leasesDirectories: options.leasesDirectories,
-      signsGrants: options.signsGrants,
     }),
   );
 

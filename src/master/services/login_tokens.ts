@@ -7,31 +7,33 @@ import { LoginTokens, TokenHolders } from "../../network/proto/gen/rockpool_inte
 import type { CallContext, ServiceTable } from "../../network/rpc/service.ts";
 import { callOf, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
+/** A shorter start of a hash would find the tokens of others. */
+const ID_BYTES = 6;
 /** A hundred years. */
 const LIFE_MS_MAX = 36_500 * 86_400_000;
 
 /**
- * A token outlives the login that made it, so that login must have proved its user.
- * @throws RockpoolError FAILED_PRECONDITION where users are believed; PERMISSION_DENIED for those
- * who act for others
+ * A token outlives the login that made it, so only its own user may ask for it, or a member.
+ * @throws RockpoolError PERMISSION_DENIED for those who act for others
  */
-function requireProof(
-  { areUsersProved }: MasterServicePorts,
-  { caller, isMember }: CallContext,
-): void {
+function requireOwnLogin({ caller, isMember }: CallContext): void {
   if (isMember) return;
-  if (!areUsersProved)
-    throw new RockpoolError(
-      "FAILED_PRECONDITION",
-      "This cluster believes users by their names, so a login for a token would prove nothing",
-      "Make tokens on a host of the cluster with `rockpool token add USER`, or set alluxio.security.authentication.type=CUSTOM",
-    );
   if (caller?.user !== caller?.connectionUser)
     throw new RockpoolError(
       "PERMISSION_DENIED",
       `User ${caller?.connectionUser} may not make tokens for ${caller?.user}`,
       "Let the user log in, or ask an administrator",
     );
+}
+
+/** A token would outlast the upgrade that has let its maker in. @throws RockpoolError */
+function requireKnown({ caller }: CallContext): void {
+  if (caller?.proof !== "upgrade") return;
+  throw new RockpoolError(
+    "PERMISSION_DENIED",
+    "Until the cluster is upgraded, only holders of the cluster key may handle tokens",
+    "Run this on a host of the cluster",
+  );
 }
 
 export function loginTokensService(ports: MasterServicePorts): ServiceTable {
@@ -42,7 +44,8 @@ export function loginTokensService(ports: MasterServicePorts): ServiceTable {
     isAuthenticated: true,
     methods: [
       leaderUnary(ports, methods.AddToken, async (request, context) => {
-        requireProof(ports, context);
+        requireKnown(context);
+        requireOwnLogin(context);
         const { hash, user, canWrite, label = "", lifeMs } = request;
         if (lifeMs !== undefined && !(lifeMs > 0 && lifeMs <= LIFE_MS_MAX))
           throw new RockpoolError(
@@ -77,9 +80,12 @@ export function tokenHoldersService(ports: MasterServicePorts): ServiceTable {
     isAuthenticated: true,
     isForMembers: true,
     methods: [
-      leaderUnary(ports, methods.FindToken, ({ hash }) => {
-        const token = ports.tokens.find(hash);
-        return token === null ? {} : { user: token.user, canWrite: token.canWrite };
+      leaderUnary(ports, methods.FindToken, ({ hash }, context) => {
+        requireKnown(context);
+        const token = hash.length < ID_BYTES ? null : ports.tokens.find(hash);
+        return token === null
+          ? {}
+          : { user: token.user, canWrite: token.canWrite, hash: token.hash };
       }),
     ],
   };

@@ -123,8 +123,6 @@ export type MasterServicePorts = {
   readonly loadJobs: Pick<LoadJobs, "submit" | "stopJob" | "progress">;
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;
   readonly quotas: Pick<Quotas, "set" | "at" | "all">;
-  /** Whether logins prove their users. */
-  readonly areUsersProved: boolean;
   /** Whether this master leads and has applied the first entry of its term. */
   readonly isServing: () => boolean;
   readonly principalOf: (caller: Caller) => Principal | Promise<Principal>;
@@ -203,6 +201,7 @@ export async function callOf(
     operationId: operationIdFromWire(common.operationId),
   };
   if (call.operationId !== null) call.peer = context.peer;
+  if (!context.isMember) call.needsGrants = true;
   if (context.caller.via === "mount") call.links = "kept";
   if (common.guard !== undefined)
     call.principal = { guard: guardFromWire(common.guard), ...call.principal };

@@ -10,6 +10,7 @@ import {
   type PersistFileResponseInit,
   WorkerControl,
 } from "../../network/proto/gen/rockpool_internal.ts";
+import { admitAs } from "../../network/rpc/admission_fixture.ts";
 import { SaslAuthentication } from "../../network/rpc/sasl.ts";
 import { bidi, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import type { PersistTask } from "../leader/durability/persist_task.ts";
@@ -28,6 +29,7 @@ type Handler = (
 
 async function startWorker(handle: Handler, others: readonly ServiceTable[] = []) {
   const sasl = new SaslAuthentication({
+    admission: admitAs("owner"),
     impersonation: new Map(),
     groupsOf: async () => [],
     staleMs: 1000,

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Dial } from "../../base/world/dialer.ts";
 import { probeNode } from "../../base/world/node_probes.ts";
-import { openSocket } from "../tls/dial.ts";
+import { type Encryption, openSocket } from "../tls/dial.ts";
 import type { Http2Connection } from "./connection.ts";
 import { LONG_FRAME_BYTES } from "./output.ts";
 import { WINDOW_BYTES_DEFAULT } from "./settings.ts";
@@ -15,8 +15,7 @@ import { Http2Socket, SocketBuffers } from "./socket.ts";
 export type ClientOptions = {
   readonly host: string;
   readonly port: number;
-  /** Folder of the certificates; left out: the connection is not encrypted. */
-  readonly tls?: string | undefined;
+  readonly tls?: Encryption;
   /** Time limit until the server has sent its settings. */
   readonly timeoutMs: number;
   /** See `DialTarget`. */

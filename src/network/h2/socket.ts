@@ -77,15 +77,20 @@ export type Timeouts = {
 };
 
 /** The connection of a request, as its handler knows it. */
-export type Origin = Pick<Http2Socket, "peer" | "trust" | "roundTrips" | "presence">;
+export type Origin = Pick<Http2Socket, "peer" | "local" | "trust" | "roundTrips" | "presence">;
 
 /** The other end of a connection. */
-export type Remote = Pick<Http2Socket, "peer" | "trust">;
+export type Remote = Pick<Http2Socket, "peer" | "local" | "trust">;
+
+const endpoint = (address = "", port = 0) =>
+  `${address.includes(":") ? `[${address}]` : address}:${port}`;
 
 export function remoteOf(socket: Socket): Remote {
-  const { remoteAddress = "", remotePort } = socket;
-  const host = remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress;
-  return { peer: `${host}:${remotePort}`, trust: trustOf(socket) };
+  return {
+    peer: endpoint(socket.remoteAddress, socket.remotePort),
+    local: endpoint(socket.localAddress, socket.localPort),
+    trust: trustOf(socket),
+  };
 }
 
 export type SocketOptions = {
@@ -110,6 +115,8 @@ export class Http2Socket implements ConnectionHandler {
   readonly connection: Http2Connection;
   /** The peer's address, as "host:port". */
   readonly peer: string;
+  /** The address at which it has reached this process. */
+  readonly local: string;
   readonly trust: Trust;
   readonly roundTrips = new RoundTrips(() => this.#ping());
   readonly #options: SocketOptions;
@@ -135,8 +142,9 @@ export class Http2Socket implements ConnectionHandler {
 
   constructor(accepted: Socket, options: SocketOptions, nowMs: number) {
     this.#options = options;
-    const { peer, trust } = remoteOf(accepted);
+    const { peer, local, trust } = remoteOf(accepted);
     this.peer = peer;
+    this.local = local;
     this.trust = trust;
     this.#openedMs = nowMs;
     this.#heardMs = nowMs;

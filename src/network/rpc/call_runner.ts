@@ -15,21 +15,22 @@ import { type ErrorReason, RockpoolError, STATUS_CODES } from "../../base/common
 import { visible } from "../../base/common/visible.ts";
 import { orTimeout } from "../../base/world/waiting.ts";
 import type { ThreadPool } from "../../data_plane/thread_pool.ts";
-import { PLAIN_REFUSAL, type ServerTls, type Trust } from "../tls/acceptor.ts";
+import type { Remote } from "../h2/socket.ts";
+import { PLAIN_REFUSAL, type ServerTls } from "../tls/acceptor.ts";
 import { cancelledBy } from "./message_stream.ts";
 import {
   isVersionMismatch,
   requireSupportedCaller,
   requireSupportedLogin,
 } from "./peer_version.ts";
-import type { CallContext, Caller, Presence } from "./service.ts";
+import { type CallContext, type Caller, isOfMember, type Presence } from "./service.ts";
 
 /** Finds the caller of a call. */
 export interface Authenticator {
   /**
    * @param channelId the call's `channel-id`, if it has one. @throws RockpoolError UNAUTHENTICATED
    */
-  callerOf(channelId: string | undefined): Caller;
+  callerOf(channelId: string | undefined, from: Remote): Caller;
 }
 
 export type RpcServerEvent =
@@ -56,17 +57,18 @@ export type RpcServerOptions = {
   /** Pings that detect clients which have vanished. */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
   readonly onEvent?: (event: RpcServerEvent) => void;
+  /** A master or worker without the key has called, which only an upgrade allows. */
+  readonly onUnprovedMember?: ((peer: string) => void) | undefined;
   /** Called at the end of each call, for metrics. */
   readonly onCallEnd?: (path: string, status: number, tookMs: number) => void;
 };
 
 /** A call as its transport provides it. */
 export interface TransportCall {
-  getPeer(): string;
+  readonly remote: Remote;
   /** The `channel-id` in the call's metadata. */
   readonly channelId: string | undefined;
   readonly userAgent: string | undefined;
-  readonly trust: Trust;
   /** That of the connection, which is then kept open while its client is there. */
   presence(): Presence;
   /** Calls `tell` when the client cancels, at any time, even after the end. */
@@ -107,11 +109,15 @@ class ServerContext implements CallContext {
   constructor(call: TransportCall, logins: Authenticator | null) {
     this.#call = call;
     this.#logins = logins;
-    this.caller = logins?.callerOf(call.channelId) ?? null;
+    this.caller = logins?.callerOf(call.channelId, call.remote) ?? null;
   }
 
   get peer(): string {
-    return this.#call.getPeer();
+    return this.#call.remote.peer;
+  }
+
+  get remote(): Remote {
+    return this.#call.remote;
   }
 
   get presence(): Presence {
@@ -119,7 +125,7 @@ class ServerContext implements CallContext {
   }
 
   get isMember(): boolean {
-    return this.#call.trust === "member";
+    return this.#call.remote.trust === "member" || isOfMember(this.caller?.proof);
   }
 
   get isJava(): boolean {
@@ -139,7 +145,8 @@ class ServerContext implements CallContext {
     for (let trips = 0; trips < TRIPS_MAX; trips++) {
       const begunMs = performance.now();
       if (!(await this.#call.isAwaited()) || this.isCancelled) throw cancelledBy(this.peer);
-      this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
+      // The client may have replaced this login.
+      this.#logins?.callerOf(this.#call.channelId, this.#call.remote);
       if (performance.now() - begunMs <= promptMs) return;
     }
   }
@@ -173,17 +180,28 @@ class ServerContext implements CallContext {
 export type CallRules = {
   readonly isAuthenticated: boolean;
   readonly isForMembers: boolean;
+  /** See method_rules.ts. */
+  readonly needsProof: boolean;
+  readonly revealsSecrets: boolean;
 };
 
-/** Refuses calls that the connection does not allow. @throws RockpoolError */
-function checkTrust(trust: Trust, isForMembers: boolean): void {
-  if (trust === "refused") throw new RockpoolError("UNAUTHENTICATED", PLAIN_REFUSAL);
-  if (trust === "encrypted" && isForMembers)
-    throw new RockpoolError(
-      "PERMISSION_DENIED",
-      "Only masters and workers may call this: the connection has no certificate of this cluster",
-      "Make one for this host with: bin/alluxio security init",
+const denied = (message: string, remedy: string) =>
+  new RockpoolError("PERMISSION_DENIED", message, remedy);
+
+/** @throws RockpoolError PERMISSION_DENIED when the caller has not proved enough for a method */
+function requireAllowed({ caller, isMember }: CallContext, rules: CallRules, from: Remote): void {
+  if (rules.isForMembers && !isMember)
+    throw denied(
+      "Only masters and workers may call this: the caller has no key or certificate of this cluster",
+      "Give this host the key with: rockpool security key",
     );
+  if (rules.needsProof && caller?.proof === "name")
+    throw denied(
+      `User ${caller.connectionUser} has given only a name, and this needs a token or the cluster key`,
+      "Run it on a host of the cluster, or log in with `rockpool login`",
+    );
+  if (rules.revealsSecrets && caller?.proof === "key" && from.trust === "plain")
+    throw denied("Credentials are sent only on encrypted connections", "Use Rockpool's own client");
 }
 
 /** Runs the handlers of one server. */
@@ -210,7 +228,7 @@ export class CallRunner {
   /** Runs a handler. @returns the final status; null for OK */
   async run(
     path: string,
-    { isAuthenticated, isForMembers }: CallRules,
+    rules: CallRules,
     call: TransportCall,
     handle: (context: CallContext) => Promise<void>,
     isWaitedFor = true,
@@ -220,9 +238,16 @@ export class CallRunner {
     let context: ServerContext | null = null;
     let status: Status | null = null;
     try {
-      checkTrust(call.trust, isForMembers);
+      if (call.remote.trust === "refused")
+        throw new RockpoolError("UNAUTHENTICATED", PLAIN_REFUSAL);
       requireSupportedCaller(call.userAgent);
-      const opened = new ServerContext(call, isAuthenticated ? this.#options.authenticator : null);
+      const opened = new ServerContext(
+        call,
+        rules.isAuthenticated ? this.#options.authenticator : null,
+      );
+      requireAllowed(opened, rules, call.remote);
+      if (rules.isForMembers && opened.caller?.proof === "upgrade")
+        this.#options.onUnprovedMember?.(opened.peer);
       if (opened.caller !== null && call.channelId !== undefined)
         requireSupportedLogin(call.userAgent, path, opened.caller);
       context = opened;
@@ -250,11 +275,11 @@ export class CallRunner {
   }
 
   #statusOf(error: unknown, path: string, call: TransportCall, isCancelled: boolean): Status {
-    if (isVersionMismatch(error)) this.#noteRefusal(call.getPeer(), error.message);
+    if (isVersionMismatch(error)) this.#noteRefusal(call.remote.peer, error.message);
     if (error instanceof RockpoolError) return statusFor(error);
     if (error instanceof DecodeError) {
       const reason = error.message;
-      this.#options.onEvent?.({ kind: "malformedMessage", path, peer: call.getPeer(), reason });
+      this.#options.onEvent?.({ kind: "malformedMessage", path, peer: call.remote.peer, reason });
       return {
         code: STATUS_CODES.INVALID_ARGUMENT,
         details: printable(`A message to ${path} is malformed: ${reason}`),

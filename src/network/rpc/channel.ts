@@ -15,39 +15,30 @@ import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../base/co
 import { invariant } from "../../base/common/invariant.ts";
 import { LOGIN_STALE_MS } from "../../base/common/limits.ts";
 import { TransientMap } from "../../base/common/transient_map.ts";
+import { isLoopbackHost } from "../../base/world/addresses.ts";
 import { abortable, throwIfAborted } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
 import type { ThreadSlot } from "../../data_plane/thread_pool.ts";
 import type { ClientOptions } from "../h2/client.ts";
 import {
-  ChannelAuthenticationScheme,
   SaslAuthenticationService,
+  type SaslMessage,
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
+import type { Encryption } from "../tls/dial.ts";
 import { callTracer } from "./call_trace.ts";
 import { ClientCall, type ClientCallOptions, requestFields } from "./client_call.ts";
 import type { ClientConnection } from "./client_connection.ts";
 import { openConnection } from "./client_connection.ts";
+import { LoginExchange, type LoginOutcome, type UserCredentials } from "./login_exchange.ts";
 import { asBuffer, MessagePull, MessagePush } from "./message_stream.ts";
+import { CONFIDENTIAL } from "./method_rules.ts";
 import { MASTER_PROBE_PATH, requireSupportedMaster } from "./peer_version.ts";
-import { type MethodShape, VIA } from "./service.ts";
+import type { MethodShape } from "./service.ts";
 
-export type Credentials = (
-  | {
-      readonly kind: "simple";
-      readonly user: string;
-      readonly impersonate?: string;
-      readonly groups?: readonly string[] | undefined;
-      /** Proves the user where the server asks for that. */
-      readonly token?: string | undefined;
-      /** The service that asks for the user, for the audit log. */
-      readonly via?: string | undefined;
-      /** Lets the server recognize the client on a new connection. */
-      readonly instanceId?: string | undefined;
-    }
-  | { readonly kind: "none" }
-) & {
-  /** Folder of the certificates; left out: connections are not encrypted. */
+/** "none": only for methods that need no login. */
+export type Credentials = (UserCredentials | { readonly kind: "none" }) & {
+  /** Folder of the certificates; left out: only confidential calls are encrypted. */
   readonly tls?: string | undefined;
 };
 
@@ -67,6 +58,7 @@ export type ChannelOptions = {
   readonly thread?: ThreadSlot | undefined;
   /** The server must be a master of a supported version. Unauthenticated calls skip that. */
   readonly isMaster?: boolean;
+  readonly onLogin?: (outcome: LoginOutcome) => void;
 };
 
 export type CallOptions = {
@@ -74,6 +66,8 @@ export type CallOptions = {
   readonly signal?: AbortSignal | undefined;
   /** False for services without login, to skip the handshake. */
   readonly isAuthenticated?: boolean | undefined;
+  /** Lets a request of a confidential method go unencrypted (method_rules.ts). */
+  readonly hasNoSecret?: boolean | undefined;
   /** Called right before the request is sent. From then on the server may act on it. */
   readonly onSend?: (() => void) | undefined;
 };
@@ -126,8 +120,6 @@ const CONNECT_TIMEOUT_MS = 1000;
 const LOGIN_PATH = SaslAuthenticationService.methods.authenticate.path;
 const LOGIN_TIMEOUT_MS = 10_000;
 const MESSAGE_BYTES_MAX = 100 * 1024 * 1024;
-/** Alluxio's server requires a password, but accepts any. */
-const PASSWORD = "noPassword";
 
 /** A connection, and the login under which its calls are made. */
 type Way = {
@@ -138,8 +130,7 @@ type Way = {
   readonly fields: Map<string, Buffer>;
 };
 
-type Login = Way & { readonly end: () => void };
-type Handshake = { readonly login: Login; readonly isVersionChecked: boolean };
+type Login = Way & LoginOutcome & { readonly end: () => void };
 
 /** "host:port", as in {@link RpcChannel.address}. */
 export function authorityOf({ host, port }: Pick<ChannelOptions, "host" | "port">): string {
@@ -147,7 +138,7 @@ export function authorityOf({ host, port }: Pick<ChannelOptions, "host" | "port"
 }
 
 export function openChannel(options: ChannelOptions): RpcChannel {
-  return new Http2Channel(options);
+  return new Http2Channel(options, options.auth.tls);
 }
 
 /** An older login could expire just as a two-way call begins, and those are not repeated. */
@@ -157,6 +148,9 @@ class Http2Channel implements RpcChannel {
   readonly address: string;
   callCount = 0;
   readonly #options: ChannelOptions;
+  readonly #encryption: Encryption;
+  /** For calls with secrets, if this channel is not encrypted; made for the first one. */
+  #encrypted: Http2Channel | null = null;
   /** Null when a new connection is needed. */
   #connection: Promise<Way> | null = null;
   /** Resolves after the login; null when a new login is needed. */
@@ -172,7 +166,8 @@ class Http2Channel implements RpcChannel {
   /** Functions that cancel the running calls. */
   readonly #running = new TransientMap<ClientCall, () => void>();
 
-  constructor(options: ChannelOptions) {
+  constructor(options: ChannelOptions, encryption: Encryption) {
+    this.#encryption = encryption;
     this.address = authorityOf(options);
     this.#options = options;
   }
@@ -182,6 +177,9 @@ class Http2Channel implements RpcChannel {
     request: QInit,
     options: CallOptions = {},
   ): Promise<S> {
+    const hasSecrets = CONFIDENTIAL.has(shape.path) && options.hasNoSecret !== true;
+    const channel = hasSecrets ? await this.#confidential(options) : this;
+    if (channel !== this) return channel.unary(shape, request, options);
     const bytes = asBuffer(shape.request.encode(request));
     const way = await this.#ready(options);
     let outcome = await this.#unaryOnce(shape.path, bytes, way, options);
@@ -296,6 +294,7 @@ class Http2Channel implements RpcChannel {
   }
 
   disconnect(): void {
+    this.#encrypted?.disconnect();
     // A connection that was not made has already told its callers.
     this.#connection?.then(({ client }) => client.destroy()).catch(() => undefined);
   }
@@ -303,6 +302,7 @@ class Http2Channel implements RpcChannel {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#encrypted?.close();
     const connection = this.#connection;
     this.#connection = null;
     this.#login = null;
@@ -326,7 +326,7 @@ class Http2Channel implements RpcChannel {
       throw new RockpoolError("UNAVAILABLE", `${this.address} takes no more calls at this moment`);
     let fields = way.fields.get(path);
     if (fields === undefined) {
-      const isEncrypted = this.#options.auth.tls !== undefined;
+      const isEncrypted = this.#encryption !== undefined;
       const { channelId } = way;
       fields = requestFields({ path, authority: this.address, isEncrypted, channelId });
       way.fields.set(path, fields);
@@ -366,6 +366,11 @@ class Http2Channel implements RpcChannel {
     const { auth, isMaster } = this.#options;
     if (isAuthenticated === false || (auth.kind === "none" && isMaster !== true))
       return abortable(this.#connect(), signal);
+    return this.#loggedIn(signal);
+  }
+
+  #loggedIn(signal: AbortSignal | undefined): Promise<Login> {
+    this.#throwIfClosed();
     const nowMs = performance.now();
     if (this.#login === null) this.#login = this.#logIn();
     else if (nowMs - this.#loginUsedMs > LOGIN_IDLE_MS_MAX) this.#login = this.#renew(this.#login);
@@ -396,9 +401,9 @@ class Http2Channel implements RpcChannel {
 
   #connect(): Promise<Way> {
     if (this.#connection !== null) return this.#connection;
-    const { host, port, auth, connectTimeoutMs, keepalive, windowBytes } = this.#options;
+    const { host, port, connectTimeoutMs, keepalive, windowBytes } = this.#options;
     const wanted: ClientOptions = {
-      ...{ host, port, tls: auth.tls, keepalive, windowBytes },
+      ...{ host, port, tls: this.#encryption, keepalive, windowBytes },
       timeoutMs: connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
       onLeaving: () => {
         if (this.#connection !== connection) return;
@@ -434,11 +439,12 @@ class Http2Channel implements RpcChannel {
   /** Logs in if there are credentials. Probes a master that does not check versions. */
   async #admitted(way: Way): Promise<Login> {
     const { auth, isMaster } = this.#options;
-    const { login, isVersionChecked } =
+    const login =
       auth.kind === "none"
-        ? { login: { ...way, end: () => {} }, isVersionChecked: false }
-        : await this.#handshake(way.client);
-    if (isMaster !== true || isVersionChecked) return login;
+        ? withoutLogin(way, { isVersionChecked: false, isKeyShared: false, isOpen: false })
+        : await this.#handshake(way, auth);
+    this.#options.onLogin?.(login);
+    if (isMaster !== true || login.isVersionChecked) return login;
     try {
       const limit = { deadlineMs: LOGIN_TIMEOUT_MS };
       const outcome = await this.#unaryOnce(MASTER_PROBE_PATH, Buffer.alloc(0), way, limit);
@@ -452,57 +458,77 @@ class Http2Channel implements RpcChannel {
     }
   }
 
-  /** Sends the user's name, and keeps the stream open, because the login ends with it. */
-  #handshake(client: ClientConnection): Promise<Handshake> {
-    const { auth } = this.#options;
-    const user = auth.kind === "simple" ? auth.user : "";
-    const actingFor = auth.kind === "simple" ? (auth.impersonate ?? "") : "";
-    const token = auth.kind === "simple" ? auth.token : undefined;
-    const password = token || PASSWORD; // an empty one is none
-    const via = auth.kind === "simple" ? auth.via : undefined;
+  /** Keeps the stream open, because the login ends with it. */
+  #handshake(way: Way, auth: UserCredentials): Promise<Login> {
+    const exchange = new LoginExchange(auth, this.address);
     const channelId = randomUUID();
-    const shape = SaslAuthenticationService.methods.authenticate;
-    return new Promise((resolve, reject) => {
-      const end = () => stream.cancel(cancelled());
-      const login: Login = { client, channelId, fields: new Map(), end };
-      const stream = this.#begin(
-        shape.path,
-        { client, channelId: null, fields: new Map() },
-        {},
-        {
-          onMessages: () => {
-            clearTimeout(timer);
-            const answer = encodedMessageOf(stream);
-            if (answer === null) return;
-            const { messageType, version } = shape.response.decode(answer);
-            if (messageType !== SaslMessageType.SUCCESS) return end();
-            this.#lastChannelId = channelId;
-            resolve({ login, isVersionChecked: version !== undefined });
-          },
-          onEnd: (failure) => {
-            clearTimeout(timer);
-            void this.#forgetLogin(login);
-            reject(loginFailure(failure, this.address));
-          },
-        },
-      );
-      const timer = setTimeout(end, LOGIN_TIMEOUT_MS);
-      stream.write(
-        asBuffer(
-          shape.request.encode({
-            messageType: SaslMessageType.CHALLENGE,
-            authenticationScheme: ChannelAuthenticationScheme.SIMPLE,
-            message: Buffer.from(`${actingFor}\0${user}\0${password}`, "utf8"),
-            clientId: channelId,
-            groups: auth.kind === "simple" ? auth.groups?.join("\0") : undefined,
-            instanceId: auth.kind === "simple" ? auth.instanceId : undefined,
-            formerClientId: this.#lastChannelId,
-            channelRef: via === undefined ? channelId : `${VIA}${via}`,
-          }),
-        ),
-      );
-    });
+    const { path, request, response } = SaslAuthenticationService.methods.authenticate;
+    const { promise, resolve, reject } = Promise.withResolvers<Login>();
+    let login: Login | null = null;
+    const end = () => stream.cancel(cancelled());
+    const send = (message: SaslMessage) => stream.write(asBuffer(request.encode(message)));
+    const take = (answer: SaslMessage) => {
+      if (answer.messageType !== SaslMessageType.SUCCESS) return send(exchange.answer(answer));
+      clearTimeout(timer);
+      login = {
+        ...exchange.conclude(answer),
+        client: way.client,
+        channelId,
+        fields: new Map(),
+        end,
+      };
+      this.#lastChannelId = channelId;
+      resolve(login);
+    };
+    const onMessages = () => {
+      try {
+        const bytes = encodedMessageOf(stream);
+        if (bytes !== null) take(response.decode(bytes));
+      } catch (error) {
+        reject(error);
+        end();
+      }
+    };
+    const onEnd = (failure: RockpoolError | null) => {
+      clearTimeout(timer);
+      if (login !== null) void this.#forgetLogin(login);
+      else if (failure?.status === "UNIMPLEMENTED" && auth.isLoginOptional)
+        resolve(Promise.try(() => withoutLogin(way, exchange.conclude(null))));
+      else reject(loginFailure(failure, this.address));
+    };
+    const stream = this.#begin(path, { ...way, fields: new Map() }, {}, { onMessages, onEnd });
+    const timer = setTimeout(end, LOGIN_TIMEOUT_MS);
+    send(exchange.first(channelId, this.#lastChannelId));
+    return promise;
   }
+
+  /**
+   * The channel for a call with secrets: a second one that the cluster key encrypts, unless this
+   * one is safe. A server that states no version has no key.
+   * @throws RockpoolError FAILED_PRECONDITION when they would cross a network in clear
+   */
+  async #confidential(options: CallOptions): Promise<Http2Channel> {
+    const { auth, host } = this.#options;
+    if (this.#encryption !== undefined || auth.kind === "none") return this;
+    const { isKeyShared, isVersionChecked } = await this.#loggedIn(options.signal);
+    if (isKeyShared && auth.securityDir !== undefined) {
+      this.#throwIfClosed();
+      // Its handshake proves the server.
+      const own = { ...this.#options, auth: { ...auth, upgrade: undefined } };
+      this.#encrypted ??= new Http2Channel(own, { keyIn: auth.securityDir });
+      return this.#encrypted;
+    }
+    if (!isVersionChecked || (await isLoopbackHost(host))) return this;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Options of stores and new tokens are not sent to ${this.address} unencrypted`,
+      "Do this with the cluster key instead of a token, on a host of the cluster, or enable TLS",
+    );
+  }
+}
+
+function withoutLogin(way: Way, outcome: LoginOutcome): Login {
+  return { ...way, ...outcome, end: () => {} };
 }
 
 function isRefusedLogin(outcome: unknown, way: Way): boolean {

@@ -11,6 +11,7 @@ import { BlockWorker } from "../proto/gen/block_worker.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
 import { SaslAuthenticationService } from "../proto/gen/sasl_server.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
+import { admitAs } from "./admission_fixture.ts";
 import type { RpcServerEvent, RpcServerOptions } from "./call_runner.ts";
 import { type Credentials, openChannel, type RpcChannel } from "./channel.ts";
 import { SaslAuthentication, trustingAuthenticator } from "./sasl.ts";
@@ -127,6 +128,7 @@ async function serve(
 ): Promise<Running> {
   const events: RpcServerEvent[] = [];
   const sasl = new SaslAuthentication({
+    admission: admitAs("owner"),
     impersonation: new Map([
       ["hadoop", { users: ["alice"], groups: ["students"] }],
       ["root", { users: ["*"], groups: [] }],

@@ -8,9 +8,8 @@ import { RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
 import { TIMER_MS_MAX } from "../../base/common/limits.ts";
 import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
-import type { Origin } from "../h2/socket.ts";
+import type { Origin, Remote } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
-import type { Trust } from "../tls/acceptor.ts";
 import type { Status, TransportCall } from "./call_runner.ts";
 import { encodeStoreWait, TRACE_HEADER } from "./call_trace.ts";
 import type { Incoming, Outgoing } from "./chunks.ts";
@@ -76,7 +75,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
   readonly out: MessagePush<unknown>;
   readonly channelId: string | undefined;
   readonly userAgent: string | undefined;
-  readonly trust: Trust;
+  readonly remote: Remote;
   readonly #stream: CallStream;
   readonly #origin: Origin;
   readonly #inbox: Inbox;
@@ -95,7 +94,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
     this.#stream = stream;
     this.#fields = fields;
     this.#origin = options.origin;
-    this.trust = options.origin.trust;
+    this.remote = options.origin;
     this.channelId = fieldOf(fields, "channel-id");
     this.userAgent = fieldOf(fields, "user-agent");
     this.#inbox = new Inbox((bytes) => stream.consumed(bytes));
@@ -113,10 +112,6 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
         this.#isLate = true;
         this.#cancel();
       }, timeoutMs);
-  }
-
-  getPeer(): string {
-    return this.#origin.peer;
   }
 
   presence(): Presence {
@@ -165,7 +160,7 @@ export class H2Call implements CallHandler, TransportCall, MessageSink {
   }
 
   #cancel(): void {
-    const failure = cancelledBy(this.getPeer());
+    const failure = cancelledBy(this.remote.peer);
     this.#tell?.();
     this.requests.cut(failure);
     this.out.fail(failure);

@@ -19,6 +19,7 @@ import type { CallHandler } from "./grpc_stream.ts";
 import { GrpcStream } from "./grpc_stream.ts";
 import type { H2CallOptions } from "./h2_call.ts";
 import { H2Call } from "./h2_call.ts";
+import { NEEDS_PROOF, REVEALS_SECRETS } from "./method_rules.ts";
 import { isGrpc, plainAnswer } from "./plain_answer.ts";
 import type { OnCall } from "./server_threads.ts";
 import { ServerThreads } from "./server_threads.ts";
@@ -115,6 +116,8 @@ export class H2Server implements RpcServer {
         method,
         isAuthenticated: table.isAuthenticated || needsLogin,
         isForMembers: table.isForMembers === true,
+        needsProof: NEEDS_PROOF.has(path),
+        revealsSecrets: REVEALS_SECRETS.has(path),
         // A cast, because tables drop the types of messages. `unary`, `serverStream` and `bidi`
         // make sure that shape and handler agree.
         ...({ request, response } as Codecs),
@@ -205,7 +208,7 @@ export class H2Server implements RpcServer {
         await REST_OF_READ;
         const request = requests.onlyNow() ?? (await requests.only());
         // The login may have ended between the call's headers and its message.
-        if (isAuthenticated) this.#options.authenticator.callerOf(call.channelId);
+        if (isAuthenticated) this.#options.authenticator.callerOf(call.channelId, call.remote);
         const answer = handle(request, context);
         out.send(answer instanceof Promise ? await answer : answer);
       } else if (method.kind === "serverStream") {

@@ -4,7 +4,9 @@ import { test } from "node:test";
 import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
 import { asMaster, openRpcServer, RPC_TRANSPORTS } from "../../../test/rpc/open_server.ts";
 import { STATUS_CODES } from "../../base/common/errors.ts";
+import type { Remote } from "../h2/socket.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
+import { admitAs } from "./admission_fixture.ts";
 import { PROMPT_TRIP_MS } from "./call_runner.ts";
 import { openChannel } from "./channel.ts";
 import { MasterChannel } from "./master_channel.ts";
@@ -20,6 +22,7 @@ for (const transport of RPC_TRANSPORTS)
   for (const part of ["request", "message", "round trip"])
     test(`a ${part} that arrives after its client has logged in again is refused (${transport})`, async (t) => {
       const sasl = new SaslAuthentication({
+        admission: admitAs("owner"),
         ...{ impersonation: new Map(), groupsOf: async () => [] },
         ...{ staleMs: 1000, nowMs: () => 0 },
       });
@@ -108,13 +111,14 @@ for (const transport of RPC_TRANSPORTS)
 for (const transport of RPC_TRANSPORTS)
   test(`a listing whose login has ended on its way is repeated with a new one (${transport})`, async (t) => {
     const sasl = new SaslAuthentication({
+      admission: admitAs("owner"),
       ...{ impersonation: new Map(), groupsOf: async () => [] },
       ...{ staleMs: 1000, nowMs: () => 0 },
     });
     let first: string | undefined;
-    const callerOf = (id: string | undefined) => {
+    const callerOf = (id: string | undefined, from: Remote) => {
       first ??= id;
-      return sasl.callerOf(id === first ? "ended" : id);
+      return sasl.callerOf(id === first ? "ended" : id, from);
     };
     const options = { authenticator: { callerOf }, messageBytesMax: 1000 };
     const server = await openRpcServer(transport, options);

@@ -11,7 +11,10 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { parseHostPort } from "../../base/conf/key_spec.ts";
+import { isLoopbackHost } from "../../base/world/addresses.ts";
+import { isOwnerUid, peerUid } from "../../base/world/peer_account.ts";
 import { sleepUnlessAborted } from "../../base/world/waiting.ts";
+import { remoteOf } from "../h2/socket.ts";
 import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
 import { dial } from "../tls/dial.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
@@ -22,6 +25,12 @@ const ASK_EVERY_MS = 250;
 export type RelayEvent =
   | { readonly kind: "leader"; readonly address: string }
   | { readonly kind: "noLeader"; readonly reason: string };
+
+/** A master on this host takes the relay's account for the caller's, so it must be the same. */
+async function mayRelay(client: Socket, masterHost: string): Promise<boolean> {
+  if (!(await isLoopbackHost(masterHost))) return true;
+  return isOwnerUid(await peerUid(remoteOf(client)));
+}
 
 export class LeaderRelay {
   readonly #masters: MasterChannel;
@@ -92,7 +101,8 @@ export class LeaderRelay {
   async #serve(client: Socket): Promise<void> {
     client.on("error", () => undefined); // "close" follows
     const leader = (await this.#findLeader()) ? parseHostPort(this.#leader ?? "") : null;
-    if (leader === null || client.destroyed || this.#closed.signal.aborted) {
+    const isAllowed = leader !== null && (await mayRelay(client, leader.host));
+    if (!isAllowed || client.destroyed || this.#closed.signal.aborted) {
       client.destroy();
       return;
     }

@@ -26,6 +26,7 @@ import {
   type RpcChannel,
 } from "./channel.ts";
 import { KnownMaster } from "./known_master.ts";
+import { isMountWithoutOptions } from "./method_rules.ts";
 import { isOperation, stopwatch, withAge } from "./operation_age.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
 import { DEFAULT_RETRY_POLICY, mayPass, Retries, type RetryPolicy } from "./retry.ts";
@@ -168,6 +169,9 @@ export class MasterChannel {
   ): Promise<S> {
     const encoded = { ...shape, request: ENCODED };
     let bytes = shape.request.encode(request);
+    const tried = isMountWithoutOptions(shape.path, request)
+      ? { ...options, hasNoSecret: true }
+      : options;
     const retries = this.#newRetries();
     const ageMs = stopwatch();
     for (;;) {
@@ -177,7 +181,7 @@ export class MasterChannel {
       const { channel, calls } = this.#masterAt(index);
       const endWait = shape.isLongPoll ? null : calls.begin();
       try {
-        const answer = await channel.unary(encoded, bytes, options);
+        const answer = await channel.unary(encoded, bytes, tried);
         endWait?.();
         this.#heard(index);
         return answer;

@@ -1,35 +1,41 @@
 /**
  * Authentication: Alluxio's SASL stream, and the users behind each `channel-id`.
  *
- * SIMPLE and CUSTOM: a client opens `authenticate` and sends one message with a UUID and `authzid
- * NUL authcid NUL password`: any password for SIMPLE, a token or a real one for CUSTOM. It gets
- * SUCCESS without a `message` field, and keeps the stream open. Calls with that UUID as
- * `channel-id` act for authzid (or for authcid, when authzid is empty). Many logins share one
- * connection. When the stream ends, for any reason, the login ends.
+ * A client opens `authenticate` and sends one message with a UUID and `authzid NUL authcid NUL
+ * password`. Rockpool's clients may then prove a secret by SCRAM, which takes one more round trip.
+ * admission.ts decides. The client gets SUCCESS without a `message` field, and keeps the stream
+ * open. Calls on the same connection with that UUID as `channel-id` act for authzid (or for
+ * authcid, when authzid is empty). Many logins share one connection. When the stream ends, for any
+ * reason, the login ends.
  *
  * Rockpool's clients name their former login, which is then refused: a try that a stalled
  * connection delivers after its repeat would undo the changes made since.
  *
- * NOSASL: there is no service and no check. Every caller is treated as one configured user.
+ * NOSASL: calls without a login count as one configured user, if their network is trusted.
  * @module
  */
 
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import { VERSION } from "../../base/common/version.ts";
-import { loginTokenHash } from "../../base/world/login_token.ts";
 import { deferred, onAbort } from "../../base/world/waiting.ts";
+import type { Remote } from "../h2/socket.ts";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
   type SaslMessage,
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
+import type { Admission, Verified } from "./admission.ts";
 import type { Authenticator } from "./call_runner.ts";
+import { ScramServer, scramNameIn } from "./scram.ts";
 import {
   bidi,
   type CallContext,
   type Caller,
+  isOfMember,
   type Outbound,
+  type Proof,
   type ServiceTable,
   VIA,
 } from "./service.ts";
@@ -43,20 +49,15 @@ export type ImpersonationRule = {
   readonly groups: readonly string[];
 };
 
-/**
- * Checks the password of a user, at the login and from time to time while that lasts.
- * @throws RockpoolError when it cannot be checked now
- */
-export type PasswordCheck = (user: string, password: string) => boolean | Promise<boolean>;
-
 export type SaslOptions = {
   /** Rules by connection user. */
   readonly impersonation: ReadonlyMap<string, ImpersonationRule>;
   readonly groupsOf: (user: string) => Promise<readonly string[]>;
-  /** Left out: users are believed, as those with a certificate of the cluster always are. */
-  readonly isRight?: PasswordCheck | undefined;
-  /** What proves a user, for messages; default: a token. */
-  readonly proofName?: string | undefined;
+  readonly admission: Admission;
+  /** A master tells members whether the cluster is being upgraded, once it knows. */
+  readonly tellUpgrade?: () => boolean | undefined;
+  /** The user of calls without a login; left out: they are refused. */
+  readonly anonymousUser?: string | undefined;
   /**
    * A login that is unused for this long is ended: `alluxio.security.stale.channel.purge.interval`.
    */
@@ -70,10 +71,7 @@ const HANDSHAKE_MS = 30_000;
 const VIA_NAME = new RegExp(`^${VIA}([a-z0-9-]{1,16})$`);
 /** How long a login may be used after its password became invalid. */
 const PROOF_MS = 1000;
-/**
- * No call waits for a check by another server, so the tokens of unused logins are checked, too.
- * Passwords are not: after a change, the failed binds of all servers would lock an LDAP account.
- */
+/** No call waits for a check by another server, so the tokens of unused logins are checked, too. */
 const IDLE_PROOF_MS = 4000;
 const ID_CHARS_MAX = 128;
 const NAME_CHARS_MAX = 256;
@@ -84,11 +82,11 @@ type Login = {
   readonly caller: Caller;
   usedMs: number;
   readonly end: AbortController;
-  /** Null for a caller who needed no password. */
-  readonly proof: Proof | null;
+  /** The `channel-id` is no secret, so it counts only on this connection. */
+  readonly peer: string;
+  readonly verified: Verified;
+  checkedMs: number;
 };
-
-type Proof = { readonly user: string; readonly password: string; checkedMs: number };
 
 /**
  * A connection, which many logins share. Alluxio's client ends a login after two minutes without
@@ -97,8 +95,6 @@ type Proof = { readonly user: string; readonly password: string; checkedMs: numb
 type Connection = {
   readonly presence: { leftMs: number | null };
   logins: number;
-  /** True when the server ended the last login. That tells nothing about the client. */
-  isEndedByUs: boolean;
 };
 
 /** Parses `authzid NUL authcid NUL password`. @throws RockpoolError UNAUTHENTICATED */
@@ -122,13 +118,6 @@ function namesIn({ channelRef = "", instanceId }: SaslMessage): Pick<Caller, "vi
 
 function unauthenticated(message: string, remedy = ""): RockpoolError {
   return new RockpoolError("UNAUTHENTICATED", message, remedy);
-}
-
-function notProved(user: string, proofName = "token"): RockpoolError {
-  return unauthenticated(
-    `User "${user}" has no valid ${proofName}`,
-    "Log in with `rockpool login`; an administrator makes tokens with `rockpool token add USER`",
-  );
 }
 
 /** The logins of one server. */
@@ -166,31 +155,40 @@ export class SaslAuthentication implements Authenticator {
     };
   }
 
-  callerOf(channelId: string | undefined): Caller {
-    if (channelId === undefined)
-      throw unauthenticated(
-        "Channel is not authenticated: the call has no channel-id",
-        "Set alluxio.security.authentication.type to SIMPLE on the client",
-      );
+  callerOf(channelId: string | undefined, from: Remote): Caller {
+    if (channelId === undefined) return this.#anonymous(from);
     const login = this.#logins.get(channelId);
-    if (login === undefined)
+    if (login?.peer !== from.peer)
       throw unauthenticated(`Channel: ${channelId} needs to be authenticated`);
     login.usedMs = this.#options.nowMs();
     this.#proveAgain(login, login.usedMs);
     if (login.end.signal.aborted)
-      throw notProved(login.caller.connectionUser, this.#options.proofName);
+      throw unauthenticated(
+        `User "${login.caller.connectionUser}" has no valid token or password any more`,
+      );
     return login.caller;
   }
 
-  /** Ends a login whose password is not valid any more. */
-  #proveAgain({ proof, end }: Login, nowMs = this.#options.nowMs()): void {
-    if (proof === null || nowMs - proof.checkedMs < PROOF_MS) return;
-    proof.checkedMs = nowMs;
-    const settle = (isRight: boolean) => {
-      if (!isRight) end.abort();
+  #anonymous(from: Remote): Caller {
+    const { anonymousUser: user, admission } = this.#options;
+    if (user !== undefined)
+      return { user, connectionUser: user, proof: admission.verifyAnonymous(from) };
+    throw unauthenticated(
+      "Channel is not authenticated: the call has no channel-id",
+      "Set alluxio.security.authentication.type to SIMPLE on the client",
+    );
+  }
+
+  /** Ends a login whose token or password is not valid any more. */
+  #proveAgain(login: Login, nowMs = this.#options.nowMs()): void {
+    const { isStillValid } = login.verified;
+    if (isStillValid === undefined || nowMs - login.checkedMs < PROOF_MS) return;
+    login.checkedMs = nowMs;
+    const settle = (isValid: boolean) => {
+      if (!isValid) login.end.abort();
     };
     try {
-      const answer = this.#options.isRight?.(proof.user, proof.password) ?? true;
+      const answer = isStillValid();
       if (typeof answer === "boolean") settle(answer);
       // While it cannot be checked, the login goes on.
       else answer.then(settle, () => {});
@@ -202,95 +200,109 @@ export class SaslAuthentication implements Authenticator {
   async #authenticate(
     requests: AsyncIterable<SaslMessage>,
     out: Outbound<SaslMessage>,
-    { peer, isMember }: Pick<CallContext, "peer" | "isMember">,
+    { remote }: Pick<CallContext, "remote">,
   ): Promise<void> {
-    let channelId: string | null = null;
+    invariant(remote !== undefined, "a login comes over a connection");
+    const { admission, nowMs, tellUpgrade, handshakeMs = HANDSHAKE_MS } = this.#options;
+    const { peer } = remote;
     const end = new AbortController();
     const connection = this.#enter(peer);
-    const { presence } = connection;
-    let login: Login | null = null;
-    let checks: NodeJS.Timeout | undefined;
-    const timeout = setTimeout(() => end.abort(), this.#options.handshakeMs ?? HANDSHAKE_MS);
-    try {
-      for await (const message of endedBy(requests, end.signal)) {
-        if (channelId !== null) throw unauthenticated(`Channel: ${channelId} is logged in already`);
-        const id = loginId(message, this.#options.isRight !== undefined);
-        const proof = isMember ? null : await this.#verify(message);
-        const named = namesIn(message);
-        const admitted = await this.#admit(message);
-        const groups = this.#trustedGroups(message, proof);
-        const caller = { ...admitted, ...named, ...(groups.length > 0 && { groups }), presence };
-        login = { caller, usedMs: this.#options.nowMs(), end, proof };
-        clearTimeout(timeout);
-        if (proof !== null && loginTokenHash(proof.password) !== null)
-          checks = setInterval(this.#proveAgain.bind(this, login), IDLE_PROOF_MS).unref();
-        channelId = id;
-        // Its stream stays, so that the end of its connection is noticed.
-        this.#logins.delete(message.formerClientId ?? "");
-        // Stored before the client gets the answer, because its next call may follow at once.
-        this.#logins.get(id)?.end.abort();
-        this.#logins.set(id, login);
-        this.#sweep();
-        out.send({ messageType: SaslMessageType.SUCCESS, version: VERSION });
-      }
-    } finally {
-      clearTimeout(timeout);
-      clearInterval(checks);
-      connection.isEndedByUs = end.signal.aborted;
-      this.#leave(peer, connection);
-      if (channelId !== null && this.#logins.get(channelId) === login)
-        this.#logins.delete(channelId);
-    }
+    const messages = endedBy(requests, end.signal);
+    const next = async () => (await messages.next()).value ?? null;
+    using cleanUp = new DisposableStack();
+    cleanUp.defer(() => this.#leave(peer, connection, end.signal.aborted));
+    const timeout = cleanUp.adopt(
+      setTimeout(() => end.abort(), handshakeMs),
+      clearTimeout,
+    );
+    const first = await next();
+    if (first === null) return;
+    const id = loginId(first);
+    const checkedMs = nowMs();
+    const { verified, scram } = await this.#verify(first, remote, out, next);
+    const caller = {
+      ...(await this.#callerIn(first, verified.proof)),
+      presence: connection.presence,
+    };
+    if (verified.proof === "upgrade" && !admission.isUpgrading()) return; // it has ended meanwhile
+    const login: Login = { caller, usedMs: nowMs(), end, peer, verified, checkedMs };
+    clearTimeout(timeout);
+    if (verified.isCheckedWhenIdle)
+      cleanUp.adopt(
+        setInterval(() => this.#proveAgain(login), IDLE_PROOF_MS).unref(),
+        clearInterval,
+      );
+    // Stored before the client gets the answer, because its next call may follow at once.
+    cleanUp.defer(this.#store(id, login, first.formerClientId));
+    out.send({
+      ...{ messageType: SaslMessageType.SUCCESS, version: VERSION },
+      ...(scram !== undefined && { scram }),
+      ...(tellUpgrade && isOfMember(verified.proof) && { isUpgrading: tellUpgrade() }),
+    });
+    if ((await next()) !== null) throw unauthenticated(`Channel: ${id} is logged in already`);
+  }
+
+  /** @returns a function that removes the login */
+  #store(id: string, login: Login, formerId = ""): () => void {
+    // Its stream stays, so that the end of its connection is noticed.
+    this.#logins.delete(formerId);
+    this.#logins.get(id)?.end.abort();
+    this.#logins.set(id, login);
+    this.#sweep();
+    return () => {
+      if (this.#logins.get(id) === login) this.#logins.delete(id);
+    };
   }
 
   #enter(peer: string): Connection {
     const known = this.#connections.get(peer);
-    const connection = known ?? { presence: { leftMs: null }, logins: 0, isEndedByUs: false };
+    const connection = known ?? { presence: { leftMs: null }, logins: 0 };
     if (known === undefined) this.#connections.set(peer, connection);
     connection.logins += 1;
     return connection;
   }
 
-  #leave(peer: string, connection: Connection): void {
+  #leave(peer: string, connection: Connection, isEndedByUs: boolean): void {
     connection.logins -= 1;
     if (connection.logins > 0) return;
     this.#connections.delete(peer);
-    if (!connection.isEndedByUs) connection.presence.leftMs = this.#options.nowMs();
+    // That the server has ended the last login tells nothing about the client.
+    if (!isEndedByUs) connection.presence.leftMs = this.#options.nowMs();
   }
 
-  /** @throws RockpoolError UNAUTHENTICATED when the password is not that of the user who logs in */
-  async #verify({ message = new Uint8Array(0) }: SaslMessage): Promise<Proof | null> {
-    const { isRight, proofName, nowMs } = this.#options;
-    if (isRight === undefined) return null;
+  /** @returns also the server's own proof. @throws RockpoolError UNAUTHENTICATED */
+  async #verify(
+    { message = new Uint8Array(0), scram: offer = "" }: SaslMessage,
+    from: Remote,
+    out: Outbound<SaslMessage>,
+    next: () => Promise<SaslMessage | null>,
+  ): Promise<{ readonly verified: Verified; readonly scram?: string }> {
+    const { admission } = this.#options;
     const { connectionUser: user } = parsePlain(message);
-    const [, , password = ""] = Buffer.from(message).toString("utf8").split("\0");
-    const checkedMs = nowMs();
-    if (await isRight(user, password)) return { user, password, checkedMs };
-    throw notProved(user, proofName);
+    const secretName = scramNameIn(offer);
+    const secret = secretName === null ? null : await admission.secretOf(secretName, user, from);
+    if (secret === null) {
+      const [, , password = ""] = Buffer.from(message).toString("utf8").split("\0");
+      return { verified: await admission.verify({ user, password, secretName, from }) };
+    }
+    const server = new ScramServer(secret.password, offer);
+    out.send({ messageType: SaslMessageType.CHALLENGE, scram: server.first });
+    const scram = server.answer((await next())?.scram ?? "");
+    if (scram !== null) return { verified: secret, scram };
+    throw unauthenticated(`User "${user}" has not proved its key or token`);
   }
 
-  async #admit(message: SaslMessage): Promise<Caller> {
-    const caller = parsePlain(message.message ?? new Uint8Array(0));
-    if (caller.user === caller.connectionUser) return caller;
-    const rule = this.#options.impersonation.get(caller.connectionUser);
-    if (rule !== undefined && (await this.#isAllowed(rule, caller.user))) return caller;
-    throw unauthenticated(
-      `User "${caller.connectionUser}" may not impersonate user "${caller.user}"`,
-      `Set alluxio.master.security.impersonation.${caller.connectionUser}.users or .groups`,
-    );
-  }
-
-  /**
-   * A claimed group counts if the client could get its rights anyway: without a proof it can log in
-   * as anybody, and with one it needs a rule that lets it impersonate the group's members.
-   */
-  #trustedGroups({ groups = "" }: SaslMessage, proof: Proof | null): readonly string[] {
-    if (groups.length > GROUPS_CHARS_MAX) throw unauthenticated("A login names too many groups");
-    const claimed = groups.split("\0").filter((group) => group !== "");
-    if (proof === null) return claimed;
-    const rule = this.#options.impersonation.get(proof.user);
-    if (rule?.users.includes("*") || rule?.groups.includes("*")) return claimed;
-    return claimed.filter((group) => rule?.groups.includes(group));
+  async #callerIn(message: SaslMessage, proof: Proof): Promise<Caller> {
+    const names = parsePlain(message.message ?? new Uint8Array(0));
+    const { user, connectionUser } = names;
+    const rule = this.#options.impersonation.get(connectionUser);
+    if (user !== connectionUser && !(rule !== undefined && (await this.#isAllowed(rule, user))))
+      throw unauthenticated(
+        `User "${connectionUser}" may not impersonate user "${user}"`,
+        `Set alluxio.master.security.impersonation.${connectionUser}.users or .groups`,
+      );
+    const groups = trustedGroups(message, proof, rule);
+    return { ...names, ...namesIn(message), ...(groups.length > 0 && { groups }), proof };
   }
 
   async #isAllowed(rule: ImpersonationRule, user: string): Promise<boolean> {
@@ -311,12 +323,27 @@ export class SaslAuthentication implements Authenticator {
   }
 }
 
-function loginId(message: SaslMessage, mayBeCustom: boolean): string {
+/**
+ * A claimed group counts if the client could get its rights anyway: it may give any name, or a rule
+ * lets it impersonate the group's members.
+ */
+function trustedGroups(
+  { groups = "" }: SaslMessage,
+  proof: Proof,
+  rule: ImpersonationRule | undefined,
+): readonly string[] {
+  if (groups.length > GROUPS_CHARS_MAX) throw unauthenticated("A login names too many groups");
+  const claimed = groups.split("\0").filter((group) => group !== "");
+  if (proof !== "user" || rule?.users.includes("*") || rule?.groups.includes("*")) return claimed;
+  return claimed.filter((group) => rule?.groups.includes(group));
+}
+
+function loginId(message: SaslMessage): string {
   const { SIMPLE, CUSTOM } = ChannelAuthenticationScheme;
   const scheme = message.authenticationScheme;
-  if (scheme !== SIMPLE && !(mayBeCustom && scheme === CUSTOM))
+  if (scheme !== SIMPLE && scheme !== CUSTOM)
     throw unauthenticated(
-      "This server takes logins of the scheme SIMPLE only",
+      "This server takes logins of the schemes SIMPLE and CUSTOM only",
       "Set alluxio.security.authentication.type to SIMPLE on the client",
     );
   const id = message.clientId;
@@ -326,7 +353,10 @@ function loginId(message: SaslMessage, mayBeCustom: boolean): string {
 }
 
 /** The same messages until `signal` fires. Then the stream ends without an error. */
-async function* endedBy<T>(messages: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
+async function* endedBy<T>(
+  messages: AsyncIterable<T>,
+  signal: AbortSignal,
+): AsyncGenerator<T, undefined> {
   const ended = deferred<IteratorResult<T, undefined>>();
   using _ = onAbort(signal, () => ended.resolve({ value: undefined, done: true }));
   const iterator = messages[Symbol.asyncIterator]();
@@ -337,8 +367,8 @@ async function* endedBy<T>(messages: AsyncIterable<T>, signal: AbortSignal): Asy
   }
 }
 
-/** NOSASL: every caller is `user`, normally the user who runs the server. */
+/** Every caller is `user`: for a Unix socket that only the owner of the process can open. */
 export function trustingAuthenticator(user: string): Authenticator {
-  const caller: Caller = { user, connectionUser: user };
+  const caller: Caller = { user, connectionUser: user, proof: "owner" };
   return { callerOf: () => caller };
 }

@@ -76,7 +76,7 @@ export class ServerThreads {
 
 function followConnection(
   connection: Endpoint<ConnectionCommands, ConnectionEvents>,
-  { peer, trust }: Remote,
+  remote: Remote,
   onCall: OnCall,
 ): void {
   const presence: { leftMs: number | null } = { leftMs: null };
@@ -92,7 +92,7 @@ function followConnection(
     connection.send("keep");
     return presence;
   };
-  const origin: Origin = { peer, trust, roundTrips, presence: keep };
+  const origin: Origin = { ...remote, roundTrips, presence: keep };
   connection.listen({
     request: (stream, fields) =>
       onCall((handler) => new ThreadStream(stream, handler), fields, origin),

@@ -9,6 +9,7 @@
 
 import type { ChunkTag } from "../../base/kernels/block_kernel.ts";
 import type { Payload } from "../../data_plane/payload.ts";
+import type { Remote } from "../h2/socket.ts";
 import type { FramedChunk } from "./chunks.ts";
 
 /** Encodes and decodes one gRPC message, without its prefix of 5 bytes. */
@@ -58,12 +59,24 @@ export const REMEDY = "rockpool-remedy";
 export const VIA = "via=";
 
 /**
+ * Why a caller is believed (admission.ts): it has the cluster's key or certificate; it is the owner
+ * of a local cluster; it has proved its user; it is in a trusted network; or the cluster is being
+ * upgraded.
+ */
+export type Proof = "key" | "owner" | "user" | "name" | "upgrade";
+
+export const isOfMember = (proof: Proof | undefined): boolean =>
+  proof === "key" || proof === "owner" || proof === "upgrade";
+
+/**
  * The user of a call. With impersonation, `user` is the one for whom the call acts, and
  * `connectionUser` the one who logged in.
  */
 export type Caller = {
   readonly user: string;
   readonly connectionUser: string;
+  /** Left out for a user about whom a worker asks. */
+  readonly proof?: Proof;
   /** Groups that the client has claimed for the user, and is trusted for. */
   readonly groups?: readonly string[];
   /** The service that asks for the user, such as "s3"; left out when the client names none. */
@@ -85,9 +98,11 @@ export type CallContext = {
   readonly caller: Caller | null;
   /** "host:port" of the peer, for logs and audit. */
   readonly peer: string;
+  /** Both ends of the connection; left out for calls within a process. */
+  readonly remote?: Remote;
   /** That of the caller's login, or else of the connection; left out for calls without one. */
   readonly presence?: Presence;
-  /** Whether the peer has shown a certificate of the cluster. */
+  /** Whether the caller counts as a member of the cluster, who may act as anybody. */
   readonly isMember: boolean;
   /** Whether the caller is Alluxio's client, which sends its own defaults like choices. */
   readonly isJava?: boolean;
@@ -157,7 +172,7 @@ export type ServiceTable = {
   readonly name: string;
   /** False for the few services that Alluxio serves without a login. */
   readonly isAuthenticated: boolean;
-  /** For masters and workers only: over TLS, callers need a certificate of the cluster. */
+  /** For masters and workers only. */
   readonly isForMembers?: boolean;
   readonly methods: readonly Method[];
   /** Methods that need a login although the service does not. */

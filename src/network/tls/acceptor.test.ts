@@ -10,6 +10,7 @@ import { guard, type ServerTls, TlsAcceptor, trustOf } from "./acceptor.ts";
 import { askWeb } from "./ask_web.ts";
 import { TestCertificates } from "./certificate_fixture.ts";
 import { Certificates, certificatesIn } from "./certificates.ts";
+import { ensureClusterKey } from "./cluster_key.ts";
 import { dial, tlsOptions } from "./dial.ts";
 
 const HOST = "127.0.0.1";
@@ -168,4 +169,25 @@ test("guard() lets an HTTP server take http:// and https:// at one port", async 
   server.close();
   server.closeAllConnections();
   acceptor.close();
+});
+
+test("the cluster key makes a member at a port that takes it, with or without certificates", async () => {
+  const [own, foreign, bare] = [
+    made.folder(await made.issue()),
+    made.folder(null),
+    made.folder(null),
+  ];
+  for (const each of [own, foreign, bare]) ensureClusterKey(each);
+  for (const keyIn of [own, bare]) {
+    const { port, close } = await echo({ folder: keyIn, isPlainServed: true, takesKey: true });
+    const at = { host: HOST, port };
+    assert.equal(await answerTo(dial(at, { keyIn })), "member hello");
+    assert.equal(await answerTo(dial(at, undefined)), "plain hello");
+    await assert.rejects(answerTo(dial(at, { keyIn: foreign })));
+    if (keyIn === own) assert.equal(await answerTo(dial(at, foreign)), "encrypted hello");
+    await close();
+  }
+  const { port, close } = await echo({ folder: own, isPlainServed: true });
+  await assert.rejects(answerTo(dial({ host: HOST, port }, { keyIn: own })));
+  await close();
 });

@@ -2,25 +2,34 @@
  * Lets encrypted and plain connections in at one port. The first byte tells them apart: a TLS
  * handshake begins with 0x16, which no protocol of Rockpool does.
  *
- *     accepted ── no certificate ───────────────────────────▶ plain
- *         └─ first byte ─ 0x16 ─ handshake ─ of the CA ──────▶ member
- *                 │                   └──── another, or none ▶ encrypted
- *                 └────── other ─ plain is served ───────────▶ plain
- *                                └─ is not ──────────────────▶ refused: the server answers with the
- *                                                              reason only
+ *     accepted ── no certificate, and no key ─────────────────────────▶ plain
+ *         └─ first byte ─ 0x16 ─ handshake ─ with the cluster key ────▶ member
+ *                 │                   ├───── a certificate of the CA ─▶ member
+ *                 │                   └───── another, or none ────────▶ encrypted
+ *                 └────── other ─ plain is served ────────────────────▶ plain
+ *                                └─ is not ───────────────────────────▶ refused, with the reason
  * @module
  */
 import type { Server as PlainServer, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { createServer, type Server, type TLSSocket } from "node:tls";
+import {
+  createServer,
+  DEFAULT_CIPHERS,
+  type Server,
+  type TLSSocket,
+  type TlsOptions,
+} from "node:tls";
 import { messageOf } from "../../base/common/errors.ts";
 import { type Certificates, certificatesIn, type Identity } from "./certificates.ts";
+import { type ClusterKey, clusterKeyIn, PSK_CIPHER } from "./cluster_key.ts";
 
 /** How a server takes connections. */
 export type ServerTls = {
-  /** Folder of the certificates. */
+  /** Folder of the certificates and the cluster key. */
   readonly folder: string;
   readonly isPlainServed: boolean;
+  /** Whether members may also connect with the cluster key as a pre-shared key. */
+  readonly takesKey?: boolean;
 };
 
 /** How far a server trusts the other end of a connection. */
@@ -65,8 +74,26 @@ export const PLAIN_REFUSAL =
  * A resumed session counts as authorized without a certificate, so the certificate itself is asked
  * for, too.
  */
-function hasCertificate(socket: TLSSocket): boolean {
+function isMember(socket: TLSSocket): boolean {
+  if (socket.getCipher().name === PSK_CIPHER) return true;
   return socket.authorized && socket.getPeerX509Certificate() !== undefined;
+}
+
+/** In TLS 1.2 the cipher suite tells that a key was used. In 1.3 it looks like any resumption. */
+function keyOptions({ id, psk }: ClusterKey): TlsOptions {
+  return {
+    ciphers: `${DEFAULT_CIPHERS.replace("!PSK", "-PSK")}:${PSK_CIPHER}`,
+    pskCallback: (_socket, identity) => (identity === id ? psk : null),
+  };
+}
+
+/** Null for files that cannot be used; a process that needs them does not start without. */
+function usable<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch {
+    return null;
+  }
 }
 
 const remoteOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress}:${remotePort}`;
@@ -78,6 +105,7 @@ export class TlsAcceptor {
   readonly #waiting = new Map<string, Socket>();
   #server: Server | null = null;
   #identity: Identity | null = null;
+  #key: ClusterKey | null = null;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
@@ -126,22 +154,22 @@ export class TlsAcceptor {
     this.#options.take(withTrust(socket, trust));
   }
 
-  /** Takes new certificates into use. @returns false while there is none */
+  /** Takes new certificates and keys into use. @returns false while there are none */
   #isReady(): boolean {
-    let identity: Identity;
-    try {
-      identity = this.#certificates.get();
-    } catch {
-      return false; // there is none yet; a process that needs one does not start without
-    }
-    if (identity.certificate === null) return false;
-    if (identity === this.#identity) return true;
+    const { folder, takesKey } = this.#options.tls;
+    const found = usable(() => this.#certificates.get());
+    const identity = found?.certificate ? found : null;
+    // A file that is being rewritten in place must not shut the members out.
+    const key = takesKey ? (usable(() => clusterKeyIn(folder)) ?? this.#key) : null;
+    if (identity === null && key === null) return false;
+    if (identity !== this.#identity || key !== this.#key)
+      this.#server = this.#serverWith({ ...identity?.options, ...(key && keyOptions(key)) });
     this.#identity = identity;
-    this.#server = this.#serverWith(identity);
+    this.#key = key;
     return true;
   }
 
-  #serverWith({ options }: Identity): Server {
+  #serverWith(options: TlsOptions): Server {
     const { protocols, onFailure } = this.#options;
     const server = createServer({
       ...options,
@@ -151,7 +179,7 @@ export class TlsAcceptor {
       ...(protocols === undefined ? {} : { ALPNProtocols: [...protocols] }),
     });
     server.on("secureConnection", (socket) =>
-      this.#take(socket, hasCertificate(socket) ? "member" : "encrypted"),
+      this.#take(socket, isMember(socket) ? "member" : "encrypted"),
     );
     server.on("tlsClientError", (error, socket) => {
       onFailure?.(remoteOf(socket), messageOf(error));

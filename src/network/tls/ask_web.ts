@@ -2,14 +2,15 @@
  * Asks the web port of a daemon, with or without TLS.
  * @module
  */
+
 import { request as send } from "node:http";
-import { dial } from "./dial.ts";
+import { codeOf } from "../../base/common/errors.ts";
+import { dial, type Encryption } from "./dial.ts";
 
 /** How a program gets into a web port. */
 export type WebAccess = {
-  /** Folder of the certificates; undefined: the connection is not encrypted. */
-  readonly tls: string | undefined;
-  /** Left out: the port asks for none, or the certificate is enough. */
+  readonly tls: Encryption;
+  /** Left out: the port asks for none, or the certificate or key is enough. */
   readonly token?: string | undefined;
 };
 
@@ -26,8 +27,20 @@ export type WebQuestion = WebAccess & {
 
 export type WebAnswer = { readonly status: number; readonly text: string };
 
-/** @throws Error when there is no whole answer in time */
-export function askWeb(question: WebQuestion): Promise<WebAnswer> {
+/**
+ * A port that refuses the cluster key, as one of the release before does, is asked without it.
+ * @throws Error when there is no whole answer in time
+ */
+export async function askWeb(question: WebQuestion): Promise<WebAnswer> {
+  try {
+    return await askOnce(question);
+  } catch (error) {
+    if (typeof question.tls !== "object" || !/^(ERR_SSL_|EPROTO$)/.test(codeOf(error))) throw error;
+    return askOnce({ ...question, tls: undefined, token: undefined });
+  }
+}
+
+function askOnce(question: WebQuestion): Promise<WebAnswer> {
   const { host, port, path, body, timeoutMs, bytesMax, tls, token } = question;
   return new Promise((resolve, reject) => {
     const address = { host: host.replace(/^\[|\]$/g, ""), port };

@@ -64,6 +64,9 @@ test("the files of several hosts are joined, with the newest key in front", () =
   const [old, next, other] = [newKeyFile(), newKeyFile(), newKeyFile()];
   assert.equal(joinKeyFiles([old, next + old, "", old]), next + old);
   assert.equal(joinKeyFiles([old + next, `Welcome!\n${other}`]), old + next + other);
+  assert.equal(joinKeyFiles([old + other, next, next]), next + old + other, "a host that was away");
+  assert.equal(joinKeyFiles([next], [old + other, old]), next + old + other, "workers have no say");
+  assert.equal(joinKeyFiles([""], [old]), old);
   assert.equal(joinKeyFiles(["", "Welcome!\n"]), "");
 });
 

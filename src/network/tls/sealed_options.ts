@@ -16,7 +16,7 @@
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from "node:crypto";
 import { RockpoolError } from "../../base/common/errors.ts";
 
-/** The file in `rockpool.security.dir`, which `security init` makes. */
+/** The file in `rockpool.security.dir`, whose first line is the cluster key. */
 export const SECRETS_FILE = "secrets.key";
 
 const PREFIX = "sealed:1:";
@@ -34,14 +34,20 @@ export function newKeyFile(): string {
 }
 
 /**
- * Joins the files of several hosts, so that no key is lost. The longest goes first, since a new key
- * was put in front of it. Other text is left out.
+ * Joins the files of several hosts, so that no key is lost. The first key is the one that most of
+ * `leading` begin with, unless one of them has replaced it. Other text is left out.
+ * @param leading the files of the masters; `others` decide only if those have no key
  * @returns "" when there is no key
  */
-export function joinKeyFiles(texts: readonly string[]): string {
-  const lines = [...texts]
-    .sort((one, other) => other.length - one.length)
-    .flatMap((text) => text.match(/^[0-9a-f]{64}$/gim) ?? []);
+export function joinKeyFiles(leading: readonly string[], others: readonly string[] = []): string {
+  const keysOf = (text: string) => text.match(/^[0-9a-f]{64}$/gim) ?? [];
+  const files = leading.map(keysOf).filter((keys) => keys.length > 0);
+  if (files.length === 0) return others.length === 0 ? "" : joinKeyFiles(others);
+  const replaced = files.flatMap((keys) => keys.slice(1));
+  const votesFor = ([first = ""]: readonly string[]) =>
+    replaced.includes(first) ? 0 : files.filter(([key]) => key === first).length;
+  const ranked = files.toSorted((one, other) => votesFor(other) - votesFor(one));
+  const lines = [...ranked, ...others.map(keysOf)].flat();
   return [...new Set(lines)].map((line) => `${line}\n`).join("");
 }
 

@@ -9,7 +9,7 @@ import { userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
-import { dialTls, SecurityKeys } from "../../base/conf/security_keys.ts";
+import { connectionSecurity, SecurityKeys } from "../../base/conf/security_keys.ts";
 import { UserKeys } from "../../base/conf/user_keys.ts";
 import { isRunning } from "../../base/world/process_table.ts";
 import { JournalAdminClient } from "../../client/admin/journal_admin.ts";
@@ -250,7 +250,7 @@ function adminOf(cluster: LocalCluster, nodes = cluster.nodes): JournalAdminClie
   const configuration = clientConfiguration(cluster);
   return new JournalAdminClient({
     masters: masters.map(({ rpcPort }) => ({ host: HOST, port: rpcPort })),
-    auth: { kind: "simple", user: userInfo().username, tls: dialTls(configuration) },
+    auth: { kind: "simple", user: userInfo().username, ...connectionSecurity(configuration) },
     retryBudgetMs: ADMIN_TIMEOUT_MS,
   });
 }

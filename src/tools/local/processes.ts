@@ -18,7 +18,7 @@ import {
   writeRunFile,
 } from "./cluster_files.ts";
 import { type LocalCluster, type LocalNode, portsOf } from "./plan.ts";
-import { endTrialAccess } from "./security.ts";
+import { endTrialAccess, ensureLocalKey } from "./security.ts";
 
 export type Started = {
   readonly child: ChildProcess;
@@ -54,6 +54,7 @@ export function runningIdentity(cluster: LocalCluster, node: LocalNode): Process
 
 /** @throws RockpoolError UNAVAILABLE when the process cannot be created */
 export function startNode(cluster: LocalCluster, node: LocalNode): Started {
+  ensureLocalKey(cluster, node);
   if (node.kind === "master") endTrialAccess(cluster, node);
   const home = nodeDir(cluster.dir, node);
   const log = logFile(cluster.dir, node);

@@ -5,8 +5,15 @@
 
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { SecurityKeys } from "../../base/conf/security_keys.ts";
+import { loginLines } from "../../network/tls/owner_login.ts";
 import { RESTORED_WARNING } from "../processes/daemon_log.ts";
-import { isFoundFrom, type WebUrlOf, webUrls } from "./client_configuration.ts";
+import {
+  clientConfiguration,
+  isFoundFrom,
+  type WebUrlOf,
+  webUrls,
+} from "./client_configuration.ts";
 import {
   type LocalParts,
   type OpenOptions,
@@ -112,6 +119,7 @@ export function welcome(
   return [
     ...cluster.nodes.map((node) => processLine(cluster, node, urlOf)),
     `master ${leader.number} leads: ${urlOf(leader)}`,
+    ...loginLines(clientConfiguration(cluster).get(SecurityKeys.securityDir), urlOf(leader)),
     quotaLine(cluster),
     ...restoreWarning(cluster),
     `Data and logs are in ${cluster.dir}. Try, in another terminal:`,

@@ -2,6 +2,7 @@
  * Keeps the security settings of a local cluster in its site files, so that no restart drops them.
  * @module
  */
+
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "../../base/common/decode_text.ts";
@@ -18,6 +19,7 @@ import { S3Keys } from "../../base/conf/s3_keys.ts";
 import { areLoginsRequired, SecurityKeys } from "../../base/conf/security_keys.ts";
 import { makePrivate } from "../../base/world/folders.ts";
 import { replaceFile } from "../../base/world/replace_file.ts";
+import { ensureClusterKey } from "../../network/tls/cluster_key.ts";
 import { clientConfiguration } from "./client_configuration.ts";
 import { clientConfDir, nodeConfDir, nodeDir } from "./cluster_files.ts";
 import { type LocalCluster, type LocalNode, TRIAL_USER } from "./plan.ts";
@@ -81,6 +83,15 @@ export function saveSecurity(cluster: LocalCluster, only?: LocalNode): readonly 
   ];
 }
 
+/** Generates the cluster key, also for a cluster of a release that had none. */
+export function ensureLocalKey({ dir, definitions }: LocalCluster, node: LocalNode): void {
+  try {
+    ensureClusterKey(nodeConfiguration(dir, node, definitions).get(SecurityKeys.securityDir));
+  } catch (error) {
+    if (!isRockpoolError(error, "INVALID_ARGUMENT")) throw error; // else the node will refuse to start
+  }
+}
+
 /** Once logins are required, ends anonymous edge reads and closes the cluster's own under store. */
 export function endTrialAccess({ dir, definitions }: LocalCluster, master: LocalNode): void {
   try {
@@ -99,15 +110,12 @@ export function endTrialAccess({ dir, definitions }: LocalCluster, master: Local
 
 /** Definitions with which every port requires TLS and a login. */
 export function secureDefinitions(cluster: LocalCluster): readonly string[] {
-  const { tlsEnabled, securityDir, plainAccepted, webLoginEnabled, workerPermissions } =
-    SecurityKeys;
+  const { tlsEnabled, securityDir, plainAccepted } = SecurityKeys;
   return [
     `${tlsEnabled.key}=true`,
     `${securityDir.key}=${clientConfiguration(cluster).get(securityDir)}`,
     `${plainAccepted.key}=false`,
     `${CommonKeys.authenticationType.key}=CUSTOM`,
-    `${webLoginEnabled.key}=true`,
-    `${workerPermissions.key}=true`,
     ...[EdgeKeys.edgeAnonymousUser, S3Keys.s3AnonymousUser, RestKeys.restUser].map(
       ({ key }) => `${key}=`,
     ),

@@ -3,9 +3,11 @@
  * `process start`, mounts and Kubernetes volumes. Callers record a process, and define readiness.
  * @module
  */
+
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { messageOf, RockpoolError } from "../../base/common/errors.ts";
+import { splitSecrets } from "../../base/conf/secret_definitions.ts";
 import {
   isRunning,
   type ProcessIdentity,
@@ -54,11 +56,12 @@ export function startDaemon(
   { mainScript, kind, confDir, definitions, cwd, env, launcher = [] }: DaemonCommand,
   options: SpawnOptions,
 ): ChildProcess {
-  const words = [mainScript, kind, "--conf-dir", confDir, ...definitions.map((one) => `-D${one}`)];
+  const { open, variables } = splitSecrets(definitions);
+  const words = [mainScript, kind, "--conf-dir", confDir, ...open.map((one) => `-D${one}`)];
   const [program, ...rest] = [...launcher, process.execPath, "--enable-source-maps", ...words];
   return spawn(program as string, rest, {
     cwd,
-    env: { UV_THREADPOOL_SIZE: FILE_THREADS, ...env },
+    env: { UV_THREADPOOL_SIZE: FILE_THREADS, ...env, ...variables },
     ...options,
   });
 }

@@ -12,6 +12,7 @@
  * @module
  */
 
+import { BACKUP_NAME } from "../../base/common/backup_name.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { META, NO_HEADERS } from "../../base/common/object_headers.ts";
@@ -207,7 +208,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
       lastModifiedMs,
       owner,
       group,
-      mode,
+      // A backup was written for its owner alone, which a bucket does not record.
+      mode: BACKUP_NAME.test(name) ? mode & MODE : mode,
       fingerprint: etag,
     };
   }

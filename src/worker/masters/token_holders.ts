@@ -8,7 +8,11 @@ import { TokenHolders } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { LeaderAnswers } from "./leader_answers.ts";
 
-export type TokenHolder = { readonly user: string; readonly canWrite: boolean };
+export type TokenHolder = {
+  readonly user: string;
+  readonly canWrite: boolean;
+  readonly hash: Uint8Array;
+};
 
 export class KnownHolders {
   readonly #calls: Pick<LeaderCalls, "unary">;
@@ -20,7 +24,7 @@ export class KnownHolders {
   }
 
   /**
-   * @param hash SHA-256 of the token
+   * @param hash SHA-256 of the token, or the bytes of its id
    * @returns null when nobody has it. @throws RockpoolError UNAVAILABLE
    */
   async find(hash: Uint8Array): Promise<TokenHolder | null> {
@@ -33,8 +37,9 @@ export class KnownHolders {
   }
 
   async #ask(hash: Uint8Array): Promise<TokenHolder> {
-    const { user, canWrite } = await this.#calls.unary(TokenHolders.methods.FindToken, { hash });
-    if (user !== undefined) return { user, canWrite: canWrite === true };
+    const found = await this.#calls.unary(TokenHolders.methods.FindToken, { hash });
+    const { user, canWrite = false, hash: whole = hash } = found;
+    if (user !== undefined) return { user, canWrite, hash: Uint8Array.from(whole) };
     throw new RockpoolError("NOT_FOUND", "Nobody has this token");
   }
 }

@@ -47,6 +47,8 @@ export class Members {
   });
   readonly #deps: Deps;
   #list: readonly Member[] = [];
+  /** Also those that are ejected. */
+  #addresses: ReadonlySet<string> = new Set();
   readonly #refreshing = new SingleFlight();
   #usedMs = -Infinity;
   #askedMs = -Infinity;
@@ -71,6 +73,12 @@ export class Members {
 
   find(id: bigint | undefined): Member | undefined {
     return id === undefined ? undefined : this.#list.find((member) => member.id === id);
+  }
+
+  /** Whether the leader knows a worker at this address. */
+  async has(address: BlockAddress): Promise<boolean> {
+    if (!this.#addresses.has(peerKey(address))) await this.refresh();
+    return this.#addresses.has(peerKey(address));
   }
 
   /** The owner of a block, and its substitutes before this worker. Empty for the owner itself. */
@@ -123,6 +131,7 @@ export class Members {
         }),
       );
       this.ejections.set(new Map(all.map((one) => [peerKey(one), one])));
+      this.#addresses = new Set(all.map(peerKey));
       const list = preferHealthy(all);
       if (gainsBlocks(this.#list, list)) this.noteRebalancing();
       this.#list = list;

@@ -3,7 +3,7 @@
  *
  * Blocks have no owners, so the leading master decides, by the permissions of the file that has the
  * block. Its consent to a read is remembered for some seconds; a refusal is not. Masters, other
- * workers and gateways show a certificate of the cluster, and have checked their users themselves.
+ * workers and gateways are members of the cluster, and have checked their users themselves.
  *
  * A read with a valid grant needs no call. With any other grant it is like one without.
  * @module
@@ -47,14 +47,6 @@ export interface DataAccess {
   writeToStore(who: Who, ufsPath: string): Promise<void>;
   administer(who: Who): Promise<void>;
 }
-
-/** Where users are believed by their names, checks would protect nothing. */
-export const OPEN_ACCESS: DataAccess = {
-  read: async (_who, _blockId, ufs) => ufs,
-  write: async () => {},
-  writeToStore: async () => {},
-  administer: async () => {},
-};
 
 export class CheckedAccess implements DataAccess {
   readonly #calls: Pick<LeaderCalls, "unary">;

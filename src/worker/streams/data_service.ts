@@ -23,6 +23,7 @@ import { HeldBlocks, WorkerControl } from "../../network/proto/gen/rockpool_inte
 import { readBlockShape } from "../../network/rpc/read_messages.ts";
 import { bidi, type CallContext, type ServiceTable, unary } from "../../network/rpc/service.ts";
 import { writeBlockShape } from "../../network/rpc/write_messages.ts";
+import type { BlockAddress } from "../api/worker_api.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -40,6 +41,7 @@ export type DataServiceDeps = ReadDeps &
   OtherCopies &
   WriteDeps & {
     readonly persister: Persister;
+    readonly isWorker: (address: BlockAddress) => Promise<boolean>;
   };
 
 function taskOf(request: CacheRequest | AsyncCacheRequest, deps: DataServiceDeps): CacheTask {
@@ -101,10 +103,12 @@ async function load(request: LoadRequest, deps: DataServiceDeps) {
 export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
   const { methods, name } = BlockWorker;
   const { store, jobs, access } = deps;
-  const allowed = async (task: CacheTask, context: CallContext) => ({
-    ...task,
-    ufs: await access.read(context, task.blockId, task.ufs),
-  });
+  const allowed = async (task: CacheTask, context: CallContext) => {
+    const ufs = await access.read(context, task.blockId, task.ufs);
+    // This worker logs in at the source, which could pass that login on, and send other bytes.
+    const isSafe = task.source === null || context.isMember || (await deps.isWorker(task.source));
+    return { ...task, ufs, source: isSafe ? task.source : null };
+  };
   return {
     name,
     isAuthenticated: true,

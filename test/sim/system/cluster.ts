@@ -20,7 +20,15 @@ import {
   typed,
   type User,
 } from "./contract/history.ts";
-import { certificatesOf, Daemon, pathProperties, S3_PORT, type Site, TIERS } from "./daemons.ts";
+import {
+  certificatesOf,
+  Daemon,
+  keyFolderOf,
+  pathProperties,
+  S3_PORT,
+  type Site,
+  TIERS,
+} from "./daemons.ts";
 import type { Target } from "./driver.ts";
 import { clientFrontEnd, type FrontEnd } from "./front_ends/client.ts";
 import { javaFrontEnd, type Ports } from "./front_ends/java.ts";
@@ -70,6 +78,7 @@ function connect(site: Site, options: Partial<ConnectOptions> = {}): Promise<Fil
   return FileSystem.connect({
     masters: site.masters.map((host) => `${host}:19998`),
     tls: certificatesOf(site, options.token === undefined ? "member" : "user"),
+    securityDir: keyFolderOf(site),
     user: "sim",
     blockSizeBytes: BLOCK_BYTES,
     callTimeoutMs: CALL_TIMEOUT_MS,
@@ -203,7 +212,12 @@ export class SimulatedCluster implements Target {
 
   /** Connections of the calling process, for requests that the TypeScript client does not make. */
   connectPorts(role: "member" | "user" = "user"): Ports {
-    const auth = { kind: "simple", ...this.#login, tls: certificatesOf(this.#site, role) } as const;
+    const auth = {
+      kind: "simple",
+      ...this.#login,
+      tls: certificatesOf(this.#site, role),
+      securityDir: keyFolderOf(this.#site),
+    } as const;
     const addresses = this.#site.masters.map((host) => `${host}:19998`);
     return {
       masters: connectMasters({ addresses, auth, callTimeoutMs: CALL_TIMEOUT_MS }),

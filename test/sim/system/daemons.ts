@@ -2,6 +2,7 @@
  * Configures and starts the product's own daemons as simulated processes.
  * @module
  */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
@@ -16,9 +17,11 @@ import { nodeFileSystem } from "../../../src/consensus/journal/log/file_system.t
 import { formatFolder } from "../../../src/consensus/journal/members/journal_folder.ts";
 import type { DaemonContext } from "../../../src/daemon/daemon.ts";
 import { createMasterDaemon } from "../../../src/daemon/master/master_daemon.ts";
+import { Upgrade } from "../../../src/daemon/upgrade.ts";
 import { createWorkerDaemon } from "../../../src/daemon/worker/worker_daemon.ts";
 import { keyLine } from "../../../src/front_ends/s3/auth/keys.ts";
 import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../../src/network/tls/certificates.ts";
+import { SECRETS_FILE } from "../../../src/network/tls/sealed_options.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import { S3_KEY } from "./front_ends/s3.ts";
 import { machine, type Process } from "./machine/machine.ts";
@@ -75,9 +78,18 @@ export function certificatesOf({ folder, setup }: Site, role: "member" | "user")
   return path;
 }
 
+/** The folder with the cluster key, which clients have, too; undefined with TLS. */
+export function keyFolderOf({ folder, setup }: Site) {
+  if (setup.requiresLogins) return undefined;
+  const path = `${folder}/security`;
+  if (mkdirSync(path, { recursive: true }) !== undefined)
+    writeFileSync(`${path}/${SECRETS_FILE}`, "5".repeat(64));
+  return path;
+}
+
 function securityProperties(site: Site): Record<string, string> {
   const certificates = certificatesOf(site, "member");
-  if (certificates === undefined) return {};
+  if (certificates === undefined) return { "rockpool.security.dir": keyFolderOf(site) ?? "" };
   return {
     "alluxio.network.tls.enabled": "true",
     "alluxio.security.authentication.type": "CUSTOM",
@@ -176,12 +188,16 @@ export class Daemon {
       },
       flush() {},
     };
-    return {
+    const own = {
       configuration: this.#configuration,
-      live: new LiveConfiguration(this.#configuration),
       telemetry: createTelemetry(logger, NO_METRICS),
-      levels: { levels: () => new Map(), setLevel() {}, register() {} },
       world: nodeWorld(),
+    };
+    return {
+      ...own,
+      live: new LiveConfiguration(this.#configuration),
+      upgrade: new Upgrade(own),
+      levels: { levels: () => new Map(), setLevel() {}, register() {} },
       fatal: (_code, message, detail) =>
         scheduler.fail(new Error(`${name} ends: ${message} ${inspect(detail)}`)),
       scriptFolder: pathToFileURL(`${this.#site.folder}/`),

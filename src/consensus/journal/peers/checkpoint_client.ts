@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { InvariantError, invariant } from "../../../base/common/invariant.ts";
 import type { Timer, World } from "../../../base/world/ports.ts";
-import { dial } from "../../../network/tls/dial.ts";
+import { dial, type Encryption } from "../../../network/tls/dial.ts";
 import type { Position } from "../../raft/messages.ts";
 import type { CheckpointChunk } from "../api/peer_transport.ts";
 import type { Crc32c } from "../log/record.ts";
@@ -20,8 +20,7 @@ const IDLE_MS = 10_000;
 
 export type CheckpointClientOptions = {
   readonly address: string;
-  /** Folder of the certificates; undefined: the connection is not encrypted. */
-  readonly tls: string | undefined;
+  readonly tls: Encryption;
   readonly hello: Hello;
   readonly crc32c: Crc32c;
   readonly world: World;

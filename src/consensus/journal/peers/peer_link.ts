@@ -17,7 +17,7 @@ import { InvariantError } from "../../../base/common/invariant.ts";
 import { PEER_INFLIGHT_BYTES_MAX } from "../../../base/common/limits.ts";
 import { Dial } from "../../../base/world/dialer.ts";
 import type { World } from "../../../base/world/ports.ts";
-import { openSocket } from "../../../network/tls/dial.ts";
+import { type Encryption, openSocket } from "../../../network/tls/dial.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { Crc32c } from "../log/record.ts";
 import {
@@ -50,8 +50,9 @@ const DEAD: ReadonlySet<unknown> = new Set(["ECONNREFUSED", "ECONNRESET", "EPIPE
 
 export type PeerLinkOptions = {
   readonly address: string;
-  /** Folder of the certificates; undefined: the connection is not encrypted. */
-  readonly tls: string | undefined;
+  readonly tls: Encryption;
+  /** Whether a peer that fails the handshake is called without TLS, as an older release. */
+  readonly isPlainAllowed: () => boolean;
   /** Makes the greeting for each connection. */
   readonly hello: () => Hello;
   readonly crc32c: Crc32c;
@@ -99,6 +100,9 @@ export class PeerLink {
   #droppedCount = 0;
   /** The IP address that the current or next dial uses instead of asking DNS. */
   #fallback: string | undefined;
+  /** Whether the last dial reached the peer, which then failed the handshake of TLS. */
+  #hasFailedHandshake = false;
+  #isPlain = false;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
@@ -109,6 +113,11 @@ export class PeerLink {
 
   get isReady(): boolean {
     return this.#isReady;
+  }
+
+  /** Whether the peer was last called without TLS, as an older release. */
+  get isPlain(): boolean {
+    return this.#isPlain && this.#options.isPlainAllowed();
   }
 
   /** Number of messages dropped for lack of a connection or of space in its buffer. */
@@ -170,7 +179,10 @@ export class PeerLink {
 
   #dial(): void {
     if (this.#isClosed) return;
-    const { world, crc32c, tls } = this.#options;
+    const { world, crc32c, isPlainAllowed } = this.#options;
+    this.#isPlain = this.#hasFailedHandshake && isPlainAllowed();
+    this.#hasFailedHandshake = false;
+    const tls = this.#isPlain ? undefined : this.#options.tls;
     const target = { host: this.#host, port: this.#port, address: this.#fallback };
     const dial = new Dial({ ...target, timeoutMs: DIAL_TIMEOUT_MS }, (error) =>
       socket.destroy(error),
@@ -181,9 +193,13 @@ export class PeerLink {
     this.#heardMs = world.clock.monotonicMs();
     const reader = new FrameReader(crc32c, FRAME_BYTES_MAX);
     let reason: unknown = "closed by the peer";
-    socket.on("connect", () =>
-      this.#write(socket, { kind: "hello", hello: this.#options.hello() }),
-    );
+    socket.on("connect", () => {
+      this.#hasFailedHandshake = tls !== undefined;
+      this.#write(socket, { kind: "hello", hello: this.#options.hello() });
+    });
+    socket.on("secureConnect", () => {
+      this.#hasFailedHandshake = false;
+    });
     socket.on("data", (chunk: Buffer) => {
       try {
         for (const frame of reader.push(chunk)) this.#onFrame(socket, frame);
@@ -204,6 +220,7 @@ export class PeerLink {
   }
 
   #onFrame(socket: Socket, frame: Frame): void {
+    if (this.#isPlain && !this.isPlain) throw new Error("The upgrade has ended");
     this.#heardMs = this.#options.world.clock.monotonicMs();
     this.#options.onHeard();
     if (frame.kind === "pong") return;

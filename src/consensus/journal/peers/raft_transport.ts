@@ -6,6 +6,7 @@
  * process: the connection is closed, counted, and reported as an event.
  * @module
  */
+
 import { createServer, type Server, type Socket } from "node:net";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import type { MemberId } from "../../../base/common/ids.ts";
@@ -13,6 +14,7 @@ import { InvariantError } from "../../../base/common/invariant.ts";
 import { readSocket } from "../../../base/world/node_internals.ts";
 import type { World } from "../../../base/world/ports.ts";
 import { type ServerTls, TlsAcceptor, trustOf } from "../../../network/tls/acceptor.ts";
+import type { Encryption } from "../../../network/tls/dial.ts";
 import { NOBODY } from "../../raft/membership.ts";
 import type { Membership, Message, Position } from "../../raft/messages.ts";
 import type {
@@ -60,6 +62,7 @@ const PEERS_MAX = 64;
 const STRANGER = {
   refused: "It speaks without TLS, which alluxio.network.tls.enabled requires",
   encrypted: "It has no certificate of this cluster's CA",
+  plain: "It has not proved the cluster key",
 };
 /** All connections read into this. Its bytes are consumed before the next read. */
 const INCOMING = Buffer.allocUnsafeSlow(256 * 1024);
@@ -78,13 +81,15 @@ type Peer = {
   heardMs: number;
 };
 
-/** How masters encrypt the connections between them. */
+/** How masters prove to each other that they are members: by certificates, or the cluster key. */
 export type PeerTls = ServerTls & {
-  /** Whether this master calls the others over TLS. */
+  /** Whether this master calls the others with its certificate, instead of the key. */
   readonly isDialled: boolean;
+  /** Shared memory, which is not 0 while masters of a release without keys may be members. */
+  readonly upgrading?: Int32Array;
 };
 
-/** The transport of a real master: TCP. Without `tls`, nothing is encrypted. */
+/** The transport of a real master: TCP. Without `tls`, as in tests, nobody proves anything. */
 export function tcpTransport(
   crc32c: Crc32c,
   world: World,
@@ -123,8 +128,9 @@ export class RaftTransport implements PeerTransport {
   #hasMembers = false;
   readonly #server: Server;
   readonly #acceptor: TlsAcceptor | null;
-  /** Folder of the certificates for calls to other masters. */
-  readonly #dialTls: string | undefined;
+  readonly #encryption: Encryption;
+  /** Whether connections without TLS are accepted and made. */
+  readonly #isPlainAllowed: () => boolean;
   readonly #sockets = new Set<Socket>();
   /** Connections without a greeting yet, oldest first. */
   readonly #strangers = new Set<Socket>();
@@ -140,7 +146,9 @@ export class RaftTransport implements PeerTransport {
     this.#crc32c = crc32c;
     this.#appends = parts.appends;
     this.#world = world;
-    this.#dialTls = tls?.isDialled === true ? tls.folder : undefined;
+    this.#encryption = tls && (tls.isDialled ? tls.folder : { keyIn: tls.folder });
+    this.#isPlainAllowed = () =>
+      tls === undefined || (tls.upgrading !== undefined && Atomics.load(tls.upgrading, 0) !== 0);
     const take = (socket: Socket) => this.#accept(socket);
     const onFailure = (remote: string, reason: string) => this.#complain(remote, reason);
     this.#acceptor = tls === undefined ? null : new TlsAcceptor({ tls, take, onFailure });
@@ -211,7 +219,8 @@ export class RaftTransport implements PeerTransport {
   #add(id: MemberId | null, address: string): Peer {
     const link = new PeerLink({
       address,
-      tls: this.#dialTls,
+      tls: this.#encryption,
+      isPlainAllowed: () => typeof this.#encryption === "object" && this.#isPlainAllowed(),
       crc32c: this.#crc32c,
       appends: this.#appends,
       world: this.#world,
@@ -298,7 +307,7 @@ export class RaftTransport implements PeerTransport {
       return;
     }
     const trust = trustOf(accepted);
-    if (trust === "refused" || trust === "encrypted") {
+    if (trust !== "member" && !(trust === "plain" && this.#isPlainAllowed())) {
       this.#complain(remote, STRANGER[trust]);
       accepted.on("error", () => {});
       accepted.destroy();
@@ -331,6 +340,7 @@ export class RaftTransport implements PeerTransport {
     };
     const read = (chunk: Uint8Array) => {
       try {
+        if (trust === "plain" && !this.#isPlainAllowed()) throw new Error(STRANGER.plain);
         for (const frame of reader.push(chunk)) {
           if (socket.destroyed || socket.writableEnded) return;
           if (inbound.purpose !== null) this.#onFrame(inbound, frame, fail);
@@ -486,6 +496,7 @@ export class RaftTransport implements PeerTransport {
     offsetBytes: number,
     lengthBytes: number,
   ): Promise<CheckpointChunk> {
+    const link = this.#byId.get(peer)?.link;
     const address = this.#byId.get(peer)?.address;
     if (address === undefined || this.#isClosed)
       return Promise.reject(
@@ -499,7 +510,7 @@ export class RaftTransport implements PeerTransport {
     if (client === undefined || client.isClosed) {
       client = new CheckpointClient({
         address,
-        tls: this.#dialTls,
+        tls: link?.isPlain ? undefined : this.#encryption,
         crc32c: this.#crc32c,
         world: this.#world,
         hello: {

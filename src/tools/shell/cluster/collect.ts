@@ -6,6 +6,7 @@
  * cluster has problems.
  * @module
  */
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
@@ -14,6 +15,7 @@ import { join, resolve } from "node:path";
 import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import { askWeb, type WebAccess, type WebQuestion } from "../../../network/tls/ask_web.ts";
+import { withoutLoginLines } from "../../../network/tls/owner_login.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command } from "../core/command.ts";
@@ -54,7 +56,7 @@ function outputOf(program: string, words: readonly string[]): Promise<string> {
   return new Promise((done) => {
     execFile(program, [...words], options, (error, stdout, stderr) => {
       const why = error === null ? "" : `\n[${program}: ${messageOf(error).split("\n")[0]}]\n`;
-      done(`${stdout}${stderr}${why}`);
+      done(`${stdout}${withoutLoginLines(stderr)}${why}`);
     });
   });
 }

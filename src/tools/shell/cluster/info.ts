@@ -4,8 +4,9 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
-import { dialTls } from "../../../base/conf/security_keys.ts";
+import { connectionSecurity, dialTls } from "../../../base/conf/security_keys.ts";
 import type { WorkerStatus } from "../../../client/file_status.ts";
+import { loginLines } from "../../../network/tls/owner_login.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type Command, type CommandTable, notSupported } from "../core/command.ts";
@@ -103,6 +104,11 @@ async function summary(session: Session, given: ParsedArguments): Promise<void> 
     ],
     () => ({ ...summaryJson(info, workers, unfinished), health }),
   );
+  // Not on standard output, which people save and pass on.
+  const { tls, securityDir } = connectionSecurity(session.configuration);
+  const scheme = tls === undefined ? "http" : "https";
+  const base = `${scheme}://${info.leaderAddress.replace(/\d+$/, String(info.webPort))}`;
+  for (const line of loginLines(securityDir, base)) session.console.err(`${line}\n`);
 }
 
 /** Every master answers this in every role, so it also works without a leader. */

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { decodeText } from "../../../base/common/decode_text.ts";
-import { messageOf, RockpoolError } from "../../../base/common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../base/common/errors.ts";
 import { shellWords } from "../../../base/conf/environment.ts";
 import { HostRunner } from "../../launch/host_runner.ts";
 import { type HostEntry, hostKey, parseHosts } from "../../launch/hosts_file.ts";
@@ -72,4 +72,21 @@ export function allHosts(session: Session): readonly HostEntry[] {
   const masters = hostsOf(session, "master");
   const names = new Set(masters.map(hostKey));
   return [...masters, ...hostsOf(session, "worker").filter((one) => !names.has(hostKey(one)))];
+}
+
+/** As `allHosts`, for commands that need only one of the two lists. */
+export function listedHosts(
+  session: Session,
+  kinds: readonly ("master" | "worker")[] = ["master", "worker"],
+): readonly HostEntry[] {
+  const listed = kinds.flatMap((kind) => {
+    try {
+      return hostsOf(session, kind);
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "FAILED_PRECONDITION"))
+        return [];
+      throw error;
+    }
+  });
+  return [...new Map(listed.map((entry) => [hostKey(entry), entry])).values()];
 }

@@ -7,16 +7,20 @@ import { userInfo } from "node:os";
 import { join } from "node:path";
 import { CommonKeys } from "../../../base/conf/common_keys.ts";
 import type { Configuration } from "../../../base/conf/configuration.ts";
-import { dialTls, SecurityKeys, webAccess } from "../../../base/conf/security_keys.ts";
+import { connectionSecurity, dialTls, SecurityKeys } from "../../../base/conf/security_keys.ts";
 import type { Credentials } from "../../../network/rpc/channel.ts";
+import type { WebAccess } from "../../../network/tls/ask_web.ts";
 import { KEY_FILE } from "../../../network/tls/certificates.ts";
+import { clusterKeyIn } from "../../../network/tls/cluster_key.ts";
 import { type SavedLogin, savedLogin } from "./saved_login.ts";
 
-/** Hosts of the cluster prove their users by the host's certificate. */
-export function isHostOfCluster(tls: string): boolean {
+/** Whether this account can read the cluster key, or with TLS the key of the host's certificate. */
+export function isHostOfCluster(configuration: Configuration): boolean {
+  const { tls, securityDir } = connectionSecurity(configuration);
+  if (clusterKeyIn(securityDir) !== null) return true;
   try {
-    accessSync(join(tls, KEY_FILE), constants.R_OK);
-    return true;
+    if (tls !== undefined) accessSync(join(tls, KEY_FILE), constants.R_OK);
+    return tls !== undefined;
   } catch {
     return false;
   }
@@ -30,37 +34,39 @@ export function loginOf(configuration: Configuration): {
   const named = configuration.get(CommonKeys.loginUsername);
   const user = named || userInfo().username;
   const token = configuration.get(SecurityKeys.loginToken) ?? undefined;
-  // Nobody sends a token without TLS.
-  if (token !== undefined || dialTls(configuration) === undefined) return { user, token };
+  if (token !== undefined) return { user, token };
   const saved = savedLogin(configuration);
-  return saved === null || (named && named !== saved.user) ? { user, token } : saved;
+  if (saved === null || (named && named !== saved.user)) return { user, token };
+  // The key proves that user, too, and also encrypts calls with secrets.
+  const hasKey = dialTls(configuration) === undefined && isHostOfCluster(configuration);
+  return hasKey ? { user: saved.user, token } : saved;
 }
 
-export type NeededLogin = SavedLogin & {
-  /** Whether the cluster is known to check users. A token may also be for the web ports only. */
-  readonly isSure: boolean;
-};
-
-/** The login without which the cluster believes nobody on this host; null: it believes names. */
-export function neededLogin(configuration: Configuration): NeededLogin | null {
-  // Clients need not say that the cluster asks for tokens. Who says the contrary knows it.
-  const { authenticationType } = CommonKeys;
-  const isCustom = configuration.get(authenticationType) === "CUSTOM";
-  if (!isCustom && configuration.isSet(authenticationType)) return null;
-  const tls = dialTls(configuration);
+/** The login by which a mount or proxy acts for its users; null: it gives their names. */
+export function neededLogin(configuration: Configuration): SavedLogin | null {
   const { user, token } = loginOf(configuration);
-  return token === undefined || (tls !== undefined && isHostOfCluster(tls))
-    ? null
-    : { user, token, isSure: isCustom || !configuration.isSet(SecurityKeys.loginToken) };
+  return token === undefined || isHostOfCluster(configuration) ? null : { user, token };
+}
+
+/** With a token, all connections are of its holder, who impersonates the other users. */
+export function loginFor(user: string, login: SavedLogin | null) {
+  if (login === null) return { user };
+  return user === login.user ? login : { ...login, impersonate: user };
 }
 
 export function credentialsFor(configuration: Configuration): Credentials {
-  const tls = dialTls(configuration);
-  if (configuration.get(CommonKeys.authenticationType) === "NOSASL") return { kind: "none", tls };
-  return { kind: "simple", ...loginOf(configuration), tls };
+  return {
+    kind: "simple",
+    ...loginOf(configuration),
+    ...connectionSecurity(configuration),
+    isLoginOptional: configuration.get(CommonKeys.authenticationType) === "NOSASL",
+  };
 }
 
-/** How commands get into web ports. */
-export function webAccessFor(configuration: Configuration) {
-  return { ...webAccess(configuration), token: loginOf(configuration).token };
+/** How commands get into web ports. A token is never sent unencrypted. */
+export function webAccessFor(configuration: Configuration): WebAccess {
+  const keyIn = configuration.get(SecurityKeys.securityDir);
+  const tls = dialTls(configuration);
+  if (tls === undefined) return { tls: clusterKeyIn(keyIn) === null ? undefined : { keyIn } };
+  return { tls, token: loginOf(configuration).token };
 }

@@ -3,9 +3,9 @@
  * @module
  */
 import { messageOf } from "../../../base/common/errors.ts";
-import { parseHostPort } from "../../../base/conf/key_spec.ts";
+import { type HostPort, parseHostPort } from "../../../base/conf/key_spec.ts";
 import { ServiceType, ServiceVersionClientService } from "../../../network/proto/gen/version.ts";
-import { openChannel } from "../../../network/rpc/channel.ts";
+import { type Credentials, openChannel } from "../../../network/rpc/channel.ts";
 
 export type MasterSeen = {
   /** "host:port". */
@@ -54,6 +54,23 @@ async function askMaster(
   } finally {
     channel.close();
   }
+}
+
+/** Whether a master admits everybody: it is of a release without keys, or in the upgrade. */
+export async function isMasterOpen(address: HostPort, auth: Credentials): Promise<boolean> {
+  let isOpen = false;
+  const channel = openChannel({
+    ...address,
+    auth,
+    onLogin: (login) => {
+      isOpen = login.isOpen;
+    },
+  });
+  const limit = { deadlineMs: ASK_TIMEOUT_MS, signal: AbortSignal.timeout(2 * ASK_TIMEOUT_MS) };
+  const { getServiceVersion } = ServiceVersionClientService.methods;
+  await channel.unary(getServiceVersion, {}, limit).catch(() => undefined); // only its login counts
+  channel.close();
+  return isOpen;
 }
 
 /** Shortens a message that follows the address. */

@@ -25,7 +25,7 @@ import {
 } from "../../../base/conf/load.ts";
 import { MasterKeys } from "../../../base/conf/master_keys.ts";
 import { requireSafe } from "../../../base/conf/property_support.ts";
-import { dialTls } from "../../../base/conf/security_keys.ts";
+import { connectionSecurity, dialTls } from "../../../base/conf/security_keys.ts";
 import { UserKeys } from "../../../base/conf/user_keys.ts";
 import { ZooKeeperKeys } from "../../../base/conf/zookeeper_keys.ts";
 import { isLoopbackAddress } from "../../../base/world/addresses.ts";
@@ -298,7 +298,7 @@ export class Session {
           : () => this.#askZooKeeper(configuration, place.connect),
       ...(this.#login ?? loginOf(configuration)),
       authentication: configuration.get(CommonKeys.authenticationType),
-      tls: dialTls(configuration),
+      ...connectionSecurity(configuration),
       callTimeoutMs,
       onRetry: (error, untilMs) => this.#tellOfStore(error, untilMs),
       defaults: ownDefaults(configuration),

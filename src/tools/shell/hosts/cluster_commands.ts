@@ -25,7 +25,9 @@ import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 import { HostDaemon } from "./host_daemon.ts";
+import { provideKey } from "./key_distribution.ts";
 import type { Kind } from "./process_words.ts";
+import { unprovedClientLines } from "./unproved_clients.ts";
 
 /**
  * Time limit for a start with a backup; restoring a large one takes long, and the masters' logs
@@ -91,6 +93,18 @@ async function sayWarnings(session: Session, outcomes: readonly HostOutcome[]): 
 
 /** A cluster that has files already goes on as it is. */
 const REFUSED_BACKUP = /backup is not restored: (?!this cluster has files)/;
+
+/** Provides the cluster key. Before an open cluster closes, its operator sees the effect. */
+export async function mayGoOnWithKey(session: Session, mainScript: string): Promise<boolean> {
+  if (!(await provideKey(session, mainScript))) return false;
+  const lines = await unprovedClientLines(session, mainScript);
+  if (lines.length === 0) return true;
+  await say(session.console, lines.join("\n"));
+  const answer = (await session.console.ask?.("Go on? (y/N) ")) ?? "y";
+  if (/^y(es)?$/i.test(answer.trim())) return true;
+  await say(session.console, "Nothing was restarted.");
+  return false;
+}
 
 export async function startOnHosts(
   session: Session,
@@ -229,6 +243,7 @@ export async function restartRolling(session: Session, mainScript: string): Prom
     return parseFacts(await runner.run(entry, words), entry.host);
   };
   const facts = await Promise.all(hosts.map(ask));
+  if (!(await mayGoOnWithKey(session, mainScript))) return EXIT_FAILED;
   const masters = hosts.map((entry, at): RollingMaster => {
     const { host } = entry;
     return {

@@ -7,7 +7,8 @@ import { setVariable } from "../../../base/world/variables_fixture.ts";
 import { HostRunner } from "../../launch/host_runner.ts";
 import { parseHosts } from "../../launch/hosts_file.ts";
 import { openAuthority } from "./certificate_authority.ts";
-import { secretsOf, send } from "./host_certificates.ts";
+import { send } from "./host_certificates.ts";
+import { keysOnHosts } from "./key_distribution.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rockpool-host-certificates-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -28,7 +29,7 @@ test("each key that a daemon reads is kept, whatever blanks are around it", asyn
   const folder = newFolder();
   for (const text of [`${ONE} \n\t${OTHER}\r\n`, `${ONE} ${OTHER}`]) {
     writeFileSync(join(folder, "secrets.key"), text);
-    assert.equal((await secretsOf(runner, [], folder)).secrets, `${ONE}\n${OTHER}\n`);
+    assert.equal((await keysOnHosts(runner, [], folder)).known, `${ONE}\n${OTHER}\n`);
   }
 });
 
@@ -36,7 +37,7 @@ test("a file with a mistyped key stays as it is", async () => {
   const folder = newFolder();
   const path = join(folder, "secrets.key");
   writeFileSync(path, ONE + OTHER);
-  await assert.rejects(secretsOf(runner, [], folder), /Key 1 in .* is not 64 hex digits/);
+  await assert.rejects(keysOnHosts(runner, [], folder), /Key 1 in .* is not 64 hex digits/);
   assert.equal(readFileSync(path, "utf8"), ONE + OTHER);
 });
 
@@ -46,7 +47,13 @@ test("a host whose keys were not read gets no others", async (t) => {
   const folder = newFolder();
   const hosts = parseHosts("localhost:1\n", "workers");
   const authority = { trusted: "", signer: { cert: "", key: "" } };
-  const order = { runner, folder, authority, ...(await secretsOf(runner, hosts, folder)) };
+  const order = {
+    runner,
+    folder,
+    authority,
+    secrets: ONE,
+    ...(await keysOnHosts(runner, hosts, folder)),
+  };
   for (const entry of hosts)
     await assert.rejects(
       send(order, entry, null),

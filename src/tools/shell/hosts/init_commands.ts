@@ -6,6 +6,7 @@
  * its journal and metadata, a worker its cached blocks. The under store is never opened.
  * @module
  */
+
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RockpoolError } from "../../../base/common/errors.ts";
@@ -34,6 +35,7 @@ import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 import { CA_KEY_FILE, NEXT_FILE } from "./certificate_authority.ts";
 import { HostDaemon } from "./host_daemon.ts";
+import { provideKey } from "./key_distribution.ts";
 import type { ProcessParts } from "./process_commands.ts";
 import type { StoringKind } from "./process_words.ts";
 
@@ -187,6 +189,10 @@ class ClusterFormat {
       await say(console, "Nothing was formatted.");
       return EXIT_FAILED;
     }
+    if (!(await provideKey(this.#session, this.#mainScript))) {
+      sayError(console, "Nothing was formatted on any host.");
+      return EXIT_FAILED;
+    }
     const outcomes = await this.#onHosts("y", flags, (line) => say(console, line));
     const lines = failureLines(outcomes);
     for (const line of lines) sayError(console, line);
@@ -243,7 +249,7 @@ function initFormat(parts: ProcessParts): Command {
   return {
     usage: "[-s] [-y] [--skip-master] [--skip-worker]",
     summary:
-      "Formats the journal of every master in conf/masters and the storage of every worker in conf/workers. The under store is not changed.",
+      "Formats the journal of every master in conf/masters and the storage of every worker in conf/workers, and gives them the cluster key. The under store is not changed.",
     flags: [
       ONLY_NEW,
       YES,

@@ -73,6 +73,14 @@ function exportLogin(folder: string, tls: string, { user, token }: SavedLogin): 
   replaceFile(join(folder, "rockpool-login"), `${user} ${token}\n`, 0o600);
 }
 
+/** Without TLS, a new token would cross the network in clear. So the given one is kept. */
+async function keepToken(session: Session, given: SavedLogin): Promise<number> {
+  await (await session.files()).tokens.list();
+  saveLogin(session.configuration, given);
+  await say(session.console, `Logged in as ${given.user}, as long as this token is valid`);
+  return EXIT_OK;
+}
+
 export const login: Command = {
   usage: "[<user>] [--days N] [--export <folder>]",
   summary: "Logs this user in on this host, with a token from an administrator or a password.",
@@ -86,8 +94,8 @@ export const login: Command = {
   ],
   manual: {
     description: [
-      "Asks for the token, or for the password where the cluster has an LDAP directory, or reads it from standard input. The cluster then makes a token for this host, which later commands use. It is kept in ~/.rockpool/logins, which only you can read.",
-      "Commands on hosts of the cluster need no login, since the host has a certificate.",
+      "Asks for the token, or for the password where the cluster has an LDAP directory, or reads it from standard input. With TLS, the cluster then makes a token for this host; without, the given one stays in use. It is kept in ~/.rockpool/logins, which only you can read.",
+      "Commands on hosts of the cluster need no login, since they can read its key.",
       "With --export, the login and ca.pem go to a folder instead. Alluxio's Java client reads them from the folder in ROCKPOOL_SECURITY_DIR or -Drockpool.security.dir.",
     ],
     examples: [
@@ -102,23 +110,25 @@ export const login: Command = {
   async run(session, given) {
     const { configuration, console } = session;
     const tls = dialTls(configuration);
-    if (tls === undefined)
+    const exported = given.value("export");
+    if (exported !== undefined && tls === undefined)
       throw new RockpoolError(
         "FAILED_PRECONDITION",
-        "Without TLS, the cluster believes users by their names, and needs no login",
-        "If it has TLS, set alluxio.network.tls.enabled=true here",
+        "Java clients log in only with TLS",
+        "Set alluxio.network.tls.enabled=true, or list their hosts in rockpool.security.trusted.hosts",
       );
     const lifeMs = lifeOf(given.value("days") ?? DEFAULT_DAYS);
     const user = given.positional[0] ?? loginOf(configuration).user;
-    const secret = isHostOfCluster(tls) ? "" : await secretFrom(session, user);
+    const isHost = isHostOfCluster(configuration);
+    const secret = isHost ? "" : await secretFrom(session, user);
     session.limitTimeout(TIMEOUT_MS);
     session.logInAs({ user, token: secret });
-    const { tokens } = await session.files();
-    const exported = given.value("export");
     const label = `${exported === undefined ? "login" : "exported"} on ${hostname()}`.slice(0, 100);
+    if (tls === undefined && !isHost) return keepToken(session, { user, token: secret });
+    const { tokens } = await session.files();
     const token = await tokens.add(user, { label, lifeMs });
     const end = new Date(Date.now() + lifeMs).toISOString().slice(0, 10);
-    if (exported !== undefined) {
+    if (exported !== undefined && tls !== undefined) {
       const folder = resolve(console.cwd, exported);
       exportLogin(folder, tls, { user, token });
       await say(

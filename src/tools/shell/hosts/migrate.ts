@@ -3,6 +3,7 @@
  * lines to change.
  * @module
  */
+
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join, resolve } from "node:path";
@@ -18,6 +19,7 @@ import {
   unreadableValues,
 } from "../../../base/conf/migration.ts";
 import { parseProperties } from "../../../base/conf/properties_file.ts";
+import { areLoginsRequired, SecurityKeys } from "../../../base/conf/security_keys.ts";
 import { parseHosts } from "../../launch/hosts_file.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
@@ -92,6 +94,19 @@ function journalDifferences(master: Configuration): readonly Difference[] {
   ];
 }
 
+/** Alluxio believes every name, and its client can prove none. */
+export function accessDifferences(master: Configuration): readonly Difference[] {
+  const { key } = SecurityKeys.trustedHosts;
+  if (master.isSet(SecurityKeys.trustedHosts) || areLoginsRequired(master)) return [];
+  return [
+    {
+      isRefused: false,
+      text: "Alluxio's clients are refused, since no network is trusted",
+      edit: `on masters and workers, write ${key}=10.0.0.0/24 with the network of your clients. Its accounts can act as any user`,
+    },
+  ];
+}
+
 /**
  * Compares the files of a folder, refused lines first.
  * @param place Rockpool's home, and the variables of this process
@@ -123,6 +138,7 @@ export function differencesIn(
       .map((text): Difference => ({ isRefused: false, text, edit: null }));
     found.push(
       ...journalDifferences(master.configuration),
+      ...accessDifferences(master.configuration),
       ...migrationDifferences(configurations, totalmem(), placeOf),
       ...warnings,
     );

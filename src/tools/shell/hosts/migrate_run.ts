@@ -19,7 +19,7 @@ import type { Command } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 import { initCommands } from "./init_commands.ts";
-import { differencesIn } from "./migrate.ts";
+import { accessDifferences, differencesIn } from "./migrate.ts";
 import { backupPlace, type ProcessParts, processCommands } from "./process_commands.ts";
 
 /** @throws RockpoolError when Rockpool would not start with its configuration */
@@ -32,6 +32,16 @@ function requireUsableFiles(session: Session): void {
     `Rockpool does not start with ${confDir}: ${errors.map(({ text }) => text).join("; ")}`,
     "`rockpool migrate check` names the edit for each",
   );
+}
+
+/** Asks for the networks of Alluxio's clients, which would be refused after the move. */
+async function acceptsAccess(session: Session, isRun: boolean): Promise<boolean> {
+  const { console } = session;
+  const [missing] = accessDifferences(session.loadFor("master").configuration);
+  if (missing === undefined) return true;
+  console.err(`Warning: ${missing.text}: ${missing.edit}\n`);
+  const answer = isRun ? await console.ask?.("Go on without that line? (y/N) ") : undefined;
+  return /^y(es)?$/i.test(answer?.trim() ?? "y");
 }
 
 /** Brings the backup to all masters, under the same path. */
@@ -159,6 +169,7 @@ export function migrateRun(parts: ProcessParts): Command {
           "Make it with `alluxio fsadmin backup --local FOLDER` while Alluxio runs",
         );
       requireUsableFiles(session);
+      if (!(await acceptsAccess(session, given.has("y")))) return EXIT_FAILED;
       const steps = await stepsOf(session, backup, parts);
       for (const [at, { text, run }] of steps.entries()) {
         await say(console, `Step ${at + 1} of ${steps.length}: ${text}`);

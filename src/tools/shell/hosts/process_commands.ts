@@ -186,7 +186,9 @@ function startCommand(parts: ProcessParts): Command {
         return EXIT_OK;
       }
       const backup = backupOf(session, given);
-      return (await cluster()).startOnHosts(session, parts.mainScript, {
+      const { mayGoOnWithKey, startOnHosts } = await cluster();
+      if (!(await mayGoOnWithKey(session, parts.mainScript))) return EXIT_FAILED;
+      return startOnHosts(session, parts.mainScript, {
         daemons: target.daemons,
         leavesRunning: all.has("N"),
         flags: backup === null ? [] : [`--journal-backup-file=${backup}`],
@@ -250,7 +252,8 @@ function restartCommand(parts: ProcessParts): Command {
         await startHere(session, target.daemons, given, parts);
         return EXIT_OK;
       }
-      const { startOnHosts, stopOnHosts } = await cluster();
+      const { mayGoOnWithKey, startOnHosts, stopOnHosts } = await cluster();
+      if (!(await mayGoOnWithKey(session, parts.mainScript))) return EXIT_FAILED;
       const { daemons } = target;
       const stopped = await stopOnHosts(session, parts.mainScript, daemons, passed(given, ["s"]));
       if (stopped !== EXIT_OK && given.has("s")) {

@@ -17,6 +17,7 @@ import { WorkerKeys } from "../../../base/conf/worker_keys.ts";
 import { makeFolder } from "../../../base/world/folders.ts";
 import { machineNames } from "../../../base/world/machine_names.ts";
 import { CA_FILE, CERTIFICATE_FILE } from "../../../network/tls/certificates.ts";
+import { clusterKeyIn } from "../../../network/tls/cluster_key.ts";
 import { type FlagSpec, type ParsedArguments, UsageError } from "../core/arguments.ts";
 import { allHosts } from "../core/cluster_hosts.ts";
 import type { Command, CommandTable } from "../core/command.ts";
@@ -24,7 +25,9 @@ import { EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 import { certificatesOf, openAuthority } from "./certificate_authority.ts";
 import { equip, isName, onAllHosts, orderFor } from "./host_certificates.ts";
+import { distributeKey, reportFailures } from "./key_distribution.ts";
 import { caCommand } from "./replace_ca.ts";
+import { clientsHere, unprovedClientLines } from "./unproved_clients.ts";
 
 const DAYS = 365;
 const DAYS_MAX = 3650;
@@ -88,6 +91,36 @@ const FLAG_DAYS: FlagSpec = {
 };
 const SEE = ["init copyDir", "process restart"];
 
+function keyCommand(mainScript: string): Command {
+  return {
+    usage: "[--rotate]",
+    summary: "Gives all hosts of conf/masters and conf/workers the same cluster key.",
+    flags: [
+      { names: ["rotate"], help: "replace the key; the old one then only opens credentials" },
+    ],
+    manual: {
+      description: [
+        "Masters and workers prove their membership with the key, and whoever can read it is the superuser. It is the first line of secrets.key in rockpool.security.dir, by default conf/security, and is generated if no host has one. `init format` and `process start` do this by themselves.",
+        "A new key needs no restart. Open connections go on, so restart all processes after a leak.",
+      ],
+      examples: [
+        ["security key", "sends the key to the hosts that lack it"],
+        ["security key --rotate", "replaces it on all hosts"],
+      ],
+      seeAlso: ["security show", "token add"],
+    },
+    argumentsMin: 0,
+    argumentsMax: 0,
+    async run(session, given) {
+      const result = await distributeKey(session, mainScript, given.has("rotate"));
+      if (!reportFailures(session, result)) return EXIT_FAILED;
+      const lines = await unprovedClientLines(session, mainScript);
+      await say(session.console, ["All hosts have the same cluster key", ...lines].join("\n"));
+      return EXIT_OK;
+    },
+  };
+}
+
 function initCommand(mainScript: string): Command {
   return {
     usage: "[--days <days>]",
@@ -96,7 +129,7 @@ function initCommand(mainScript: string): Command {
     flags: [FLAG_DAYS],
     manual: {
       description: [
-        "The files ca.pem, cert.pem, key.pem and secrets.key go to the folder rockpool.security.dir of each host, by default conf/security. The last one encrypts credentials of mounts in journals and backups. The key of the CA, ca-key.pem, stays on this host: keep it safe. With it, the command can run again, for example after a host was added.",
+        "The files ca.pem, cert.pem, key.pem and secrets.key go to the folder rockpool.security.dir of each host, by default conf/security. The last one has the cluster key. The key of the CA, ca-key.pem, stays on this host: keep it safe. With it, the command can run again, for example after a host was added.",
         "Running daemons take TLS from then on, besides plain connections. They require it with alluxio.network.tls.enabled=true. Clients need that property and ca.pem.",
         "It needs the program openssl on this host.",
       ],
@@ -143,9 +176,16 @@ function certificateLines(folder: string): readonly string[] {
 }
 
 const show: Command = {
-  usage: "[--names]",
-  summary: "Shows the certificates of this host, and until when they are valid.",
-  flags: [{ names: ["names"], help: "only list the names and addresses that a certificate needs" }],
+  usage: "[--names|--clients]",
+  summary:
+    "Shows the certificates of this host, until when they are valid, and the id of its cluster key.",
+  flags: [
+    { names: ["names"], help: "only list the names and addresses that a certificate needs" },
+    {
+      names: ["clients"],
+      help: "only list the addresses that are connected to this host's master",
+    },
+  ],
   manual: {
     examples: [["security show", "shows the CA and the certificate of this host"]],
     seeAlso: ["security init", "security renew"],
@@ -153,10 +193,13 @@ const show: Command = {
   argumentsMin: 0,
   argumentsMax: 0,
   async run(session, given) {
-    const lines = given.has("names")
-      ? ownNames(session)
-      : certificateLines(session.configuration.get(SecurityKeys.securityDir));
-    await say(session.console, lines.join("\n"));
+    if (given.has("clients")) await say(session.console, (await clientsHere(session)).join("\n"));
+    else if (given.has("names")) await say(session.console, ownNames(session).join("\n"));
+    else {
+      const folder = session.configuration.get(SecurityKeys.securityDir);
+      const key = `Cluster key: ${clusterKeyIn(folder)?.id ?? "none that this user can read"}`;
+      await say(session.console, [...certificateLines(folder), key].join("\n"));
+    }
     return EXIT_OK;
   },
 };
@@ -164,6 +207,7 @@ const show: Command = {
 /** Commands of the group `security`. @param mainScript dist/main.js of the installation */
 export function securityCommands(mainScript: string): CommandTable {
   return {
+    key: keyCommand(mainScript),
     init: initCommand(mainScript),
     renew: renewCommand(mainScript),
     ca: caCommand(mainScript),

@@ -1,9 +1,8 @@
 /**
  * `token`: makes, lists and removes tokens by which users and programs log in.
  *
- * The cluster keeps them in its journal, as far as it can tell who asks: that takes TLS. Otherwise,
- * and before its first start, they are in a file, which the daemons of each host read
- * (`src/front_ends/edge/tokens.ts`).
+ * The cluster keeps them in its journal. While no master runs, they go to a file, which the daemons
+ * of each host read (`src/front_ends/edge/tokens.ts`).
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -53,7 +52,6 @@ function change(session: Session, changed: (text: string) => string): Promise<vo
 /** Whether the cluster runs and can keep tokens itself. */
 async function hasCluster(session: Session): Promise<boolean> {
   const tls = dialTls(session.configuration);
-  if (tls === undefined) return false;
   const masters = (await session.masterAddresses()).map(formatHostPort);
   const seen = await askMasters(masters, tls);
   // Without a leader, one that was elected meanwhile answers.
@@ -88,7 +86,7 @@ const add: Command = {
   manual: {
     description: [
       "Browsers and programs log in with it on the web ports, edge clients at the gateway, and users on the RPC ports. The web pages take tokens of administrators: of the user who runs the masters, and of members of the supergroup.",
-      "With TLS, the cluster keeps the token: all its hosts accept it at once, and only its hash is stored. Without TLS, with --file, and while no master runs, it is put into rockpool.edge.tokens.path, by default conf/tokens. Put the same file on all hosts then, for example with `rockpool init copyDir`. It is read again when it changes.",
+      "The cluster keeps the token: all its hosts accept it at once, and only its hash is stored. With --file, and while no master runs, it is put into rockpool.edge.tokens.path, by default conf/tokens. Put the same file on all hosts then, for example with `rockpool init copyDir`. It is read again when it changes.",
     ],
     examples: [
       ["token add ann", "prints a token for user ann"],
@@ -114,10 +112,10 @@ const add: Command = {
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         "A token in a file has no end",
-        "Leave out --days, or start the cluster with TLS, which keeps tokens itself",
+        "Leave out --days, or start the cluster, which keeps tokens itself",
       );
     await say(session.console, made ?? (await addToFile(session, user, isReadOnly)));
-    if (made === null && !given.has("file") && dialTls(session.configuration) !== undefined)
+    if (made === null && !given.has("file"))
       session.console.err(
         `No master answers, so the token is in ${fileOf(session).path}: bring it to all hosts\n`,
       );
@@ -156,7 +154,7 @@ const list: Command = {
         .trimEnd();
     });
     const all = [...inFile, ...lines];
-    if (known === null && dialTls(session.configuration) !== undefined)
+    if (known === null)
       session.console.err(`No master answers: only the tokens in ${path} are listed\n`);
     await say(session.console, all.length === 0 ? `${path} has no tokens` : all.join("\n"));
     return EXIT_OK;
@@ -209,7 +207,6 @@ async function removeFromCluster(
   name: string,
   wasInFile: boolean,
 ): Promise<number> {
-  if (dialTls(session.configuration) === undefined) return 0;
   try {
     return await inCluster(session, async (tokens) =>
       ID.test(name) && (await tokens.remove(name)) ? 1 : tokens.removeOf(name),
