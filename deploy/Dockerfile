@@ -14,7 +14,7 @@ RUN apt-get update && apt-get install --yes --no-install-recommends ca-certifica
 COPY --from=build /tmp/rockpool-*.tgz /tmp/
 RUN npm install --global --prefix /opt/rockpool /tmp/rockpool-*.tgz && rm /tmp/rockpool-*.tgz
 RUN useradd --system --uid 10001 --create-home --home-dir /var/lib/rockpool rockpool \
- && install --directory --owner rockpool /srv/under
+ && install --directory --owner rockpool /srv/under /etc/rockpool-security
 COPY deploy/entrypoint.sh /opt/rockpool/entrypoint.sh
 ENV ALLUXIO_HOME=/var/lib/rockpool PATH=/opt/rockpool/bin:$PATH
 USER rockpool

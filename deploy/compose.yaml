@@ -5,11 +5,19 @@ name: rockpool
 # files, or name a bucket below.
 x-under: &under under:/srv/under
 
-x-daemon: &daemon
+# The cluster key. A container with this volume is the superuser.
+x-key: &key key:/etc/rockpool-security:ro
+
+x-image: &image
   image: rockpool
   build:
     context: ..
     dockerfile: deploy/Dockerfile
+
+x-daemon: &daemon
+  <<: *image
+  depends_on:
+    key: {condition: service_completed_successfully}
   restart: on-failure
   # A daemon ends itself when a disk hangs, which a process with the id 1 cannot do.
   init: true
@@ -19,11 +27,13 @@ x-daemon: &daemon
     # Cached blocks: a volume for each container. After `down`, new containers begin without them.
     - /var/lib/rockpool
     - *under
+    - *key
 
 x-settings: &settings
   # Any property, in capitals, with _ for . and -
   ALLUXIO_MASTER_EMBEDDED_JOURNAL_ADDRESSES: master-1:19200,master-2:19200,master-3:19200
   ALLUXIO_MASTER_MOUNT_TABLE_ROOT_UFS: /srv/under
+  ROCKPOOL_SECURITY_DIR: /etc/rockpool-security
 
 x-master-health: &master-health
   test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:19999/healthz').then((answer) => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]
@@ -31,23 +41,29 @@ x-master-health: &master-health
   interval: 10s
 
 services:
+  # Generates the key at the first start, and ends.
+  key:
+    <<: *image
+    command: security key
+    volumes: ["key:/etc/rockpool-security"]
+    environment: *settings
   master-1:
     <<: *daemon
     command: master
     hostname: master-1
     # Journal and metadata.
-    volumes: ["master-1:/var/lib/rockpool", *under]
+    volumes: ["master-1:/var/lib/rockpool", *under, *key]
     environment:
       <<: *settings
       ALLUXIO_MASTER_HOSTNAME: master-1
     healthcheck: *master-health
-    ports: ["19999:19999"]
+    ports: ["127.0.0.1:19999:19999"]
   master-2:
     <<: *daemon
     command: master
     hostname: master-2
     # Journal and metadata.
-    volumes: ["master-2:/var/lib/rockpool", *under]
+    volumes: ["master-2:/var/lib/rockpool", *under, *key]
     environment:
       <<: *settings
       ALLUXIO_MASTER_HOSTNAME: master-2
@@ -57,7 +73,7 @@ services:
     command: master
     hostname: master-3
     # Journal and metadata.
-    volumes: ["master-3:/var/lib/rockpool", *under]
+    volumes: ["master-3:/var/lib/rockpool", *under, *key]
     environment:
       <<: *settings
       ALLUXIO_MASTER_HOSTNAME: master-3
@@ -78,6 +94,7 @@ services:
       interval: 10s
 
 volumes:
+  key:
   under:
   master-1:
   master-2:

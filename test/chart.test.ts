@@ -16,6 +16,8 @@ const CHART = "deploy/helm/rockpool";
 
 const render = (values: object, ...flags: readonly string[]) => renderAt(CHART, values, flags);
 
+const withoutKey = (text: string) => text.replace(/secrets\.key: .*/, "");
+
 async function renderAt(chart: string, values: object, flags: readonly string[] = []) {
   const words = ["template", "rockpool", chart, "--values", "-", ...flags];
   const env = { PATH: process.env["PATH"], HOME: resolve("dist/tests/helm"), KUBECONFIG: devNull };
@@ -46,9 +48,10 @@ async function installed(
     ...more,
     "/version": { major: "1", minor: "30", gitVersion: "v1.30.0" },
     "/api": { versions: ["v1"] },
-    "/apis": { groups: [group("apps"), group("policy")] },
+    "/apis": { groups: [group("apps"), group("policy"), group("networking.k8s.io")] },
     "/apis/policy/v1": offering("policy/v1", "PodDisruptionBudget"),
-    "/api/v1": offering("v1", "ConfigMap", "Service", "Pod", "PersistentVolumeClaim"),
+    "/api/v1": offering("v1", "ConfigMap", "Secret", "Service", "Pod", "PersistentVolumeClaim"),
+    "/apis/networking.k8s.io/v1": offering("networking.k8s.io/v1", "NetworkPolicy"),
     "/apis/apps/v1": offering("apps/v1", "StatefulSet"),
     "/api/v1/namespaces/default/persistentvolumeclaims/data-rockpool-worker-0": claim(volumeSize),
     "/apis/apps/v1/namespaces/default/statefulsets/rockpool-worker": {
@@ -92,7 +95,7 @@ describe("the Helm chart", { skip }, () => {
       { csi: { enabled: true } },
       { s3: { enabled: true, keysSecretName: "keys" } },
     ])
-      assert.equal(await renderAt(chart, values), await render(values));
+      assert.equal(withoutKey(await renderAt(chart, values)), withoutKey(await render(values)));
   });
 
   test("--reuse-values of a chart whose values have no version is refused", async (t) => {
@@ -271,13 +274,42 @@ describe("the Helm chart", { skip }, () => {
     });
     const driver = text.split("\n---").find((one) => one.includes("name: rockpool-csi-node")) ?? "";
     assert.match(driver, /ca\.pem/);
-    assert.doesNotMatch(driver, /key\.pem/);
+    assert.doesNotMatch(driver, /key\.pem|secrets\.key/);
     for (const line of [
       /type=CUSTOM/,
       /nodeStageSecretRef.*rockpool-login/,
       /secret-name: rockpool-login/,
     ])
       assert.match(text, line);
+  });
+
+  test("the cluster key is generated once, and reaches masters, workers and the driver", async (t) => {
+    const keyIn = (text: string) => /^ {2}secrets\.key: (.*)$/m.exec(text)?.[1] ?? "";
+    const text = await render({ csi: { enabled: true } });
+    assert.match(atob(keyIn(text)), /^[0-9a-f]{64}\n$/);
+    assert.equal(text.split("secret: {name: rockpool-key,").length - 1, 4);
+    for (const name of ["rockpool-key", "rockpool-tls"]) {
+      const secret = { kind: "Secret", data: { "secrets.key": "a2VwdA==" } };
+      const flags = await installed(t, "23Gi", {
+        [`/api/v1/namespaces/default/secrets/${name}`]: secret,
+      });
+      assert.equal(keyIn(await render({}, ...flags)), "a2VwdA==", name);
+    }
+    const own = await render({ security: { keySecretName: "mine" } });
+    assert.deepEqual([keyIn(own), own.includes("secret: {name: mine,")], ["", true]);
+  });
+
+  test("only masters reach the journal, and only listed namespaces the RPC ports", async () => {
+    const clients = [{ namespaceSelector: { matchLabels: { team: "data" } } }];
+    const text = await render({ networkPolicy: { clients } });
+    assert.match(
+      text,
+      /port: 19200\}\]\n +from:\n +- podSelector:\n(.*\n){3} +\S+component: master\n/,
+    );
+    assert.ok(
+      text.includes(`29999}]\n      from: ${JSON.stringify([{ podSelector: {} }, ...clients])}`),
+    );
+    assert.doesNotMatch(await render({ networkPolicy: { enabled: false } }), /NetworkPolicy/);
   });
 
   test("the default claim and provisioning can be left out", async () => {

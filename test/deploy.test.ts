@@ -16,9 +16,9 @@ function requireHonoured(names: readonly string[]): void {
 }
 
 test("the Compose file sets only variables that have an effect", () => {
-  const variables = [...read("compose.yaml").matchAll(/^ +(ALLUXIO_\w+): (.+)$/gm)].map(
-    ([, name = "", value = ""]) => [name, value] as const,
-  );
+  const variables = [
+    ...read("compose.yaml").matchAll(/^ +((?:ALLUXIO|ROCKPOOL)_\w+): (.+)$/gm),
+  ].map(([, name = "", value = ""]) => [name, value] as const);
   assert.deepEqual(variablesWithoutEffect(variables.map(([name]) => name)), []);
   requireHonoured(environmentAssignments(Object.fromEntries(variables)).map(({ name }) => name));
 });

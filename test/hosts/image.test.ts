@@ -14,6 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), "rockpool-image-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 const SCRIPT = `
+$ENTRYPOINT security key
 $ENTRYPOINT master >/tmp/master.log 2>&1 &
 $ENTRYPOINT worker >/tmp/worker.log 2>&1 &
 until node -e "$MASTER_HEALTH" && node -e "$WORKER_HEALTH"; do sleep 0.3; done
@@ -28,7 +29,7 @@ test("the image runs a cluster", { skip: skipReason() }, () => {
   const image = new Image(folder, ".");
   image.build("deploy/Dockerfile");
   const compose = readFileSync("deploy/compose.yaml", "utf8");
-  const settings = [...compose.matchAll(/^ +(ALLUXIO_\w+): (.+)$/gm)].map(
+  const settings = [...compose.matchAll(/^ +((?:ALLUXIO|ROCKPOOL)_\w+): (.+)$/gm)].map(
     ([, name = "", value = ""]) => [name, value.replace(/master-\d/g, "localhost")] as const,
   );
   const checks = [...compose.matchAll(/\["CMD", "node", "-e", "(.+)"\]/g)].map(([, code]) => code);

@@ -49,14 +49,23 @@ s3:
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
 
+# Lets only this namespace reach the RPC ports, and only masters the journal's port.
+networkPolicy:
+  enabled: true
+  # Further clients. Example: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: spark}}}]
+  clients: []
+
 security:
+  # A secret whose entry secrets.key is the cluster key: 64 hex digits. "": the chart makes
+  # RELEASE-key once. Argo CD needs one of your own.
+  keySecretName: ""
   # disabled or required. A running cluster gets there by one upgrade for each step: accepted (ports
   # take TLS too), preferred (pods use it), required (ports take nothing else).
   tls: disabled
-  # Users must prove their names by tokens. Needs `tls: required`.
+  # Volumes, too, must prove their users by tokens, and no network is trusted. Needs `tls: required`.
   logins: false
-  # A secret with ca.crt, tls.crt and tls.key, as cert-manager writes it, and optionally
-  # secrets.key. "": the chart makes RELEASE-tls once, for ten years.
+  # A secret with ca.crt, tls.crt and tls.key, as cert-manager writes it.
+  # "": the chart makes RELEASE-tls once, for ten years.
   secretName: ""
 
 # Directories of the cluster as volumes of pods.

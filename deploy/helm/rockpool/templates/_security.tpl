@@ -13,27 +13,43 @@
 {{- last . }},{{ $long }},{{ $long }}.svc,{{ $long }}.svc.{{ (first .).Values.clusterDomain }}
 {{- end }}
 
-{{- define "rockpool.confMounts" -}}
-- {name: conf, mountPath: /etc/alluxio, readOnly: true}
-{{- if ne .Values.security.tls "disabled" }}
-- {name: tls, mountPath: /etc/rockpool-tls, readOnly: true}
-{{- end }}
+{{/* "true" when the cluster key is the optional entry of the user's own TLS Secret: certificates
+prove the members, and the chart cannot copy that entry, since it has no access to the cluster. */}}
+{{- define "rockpool.keepsKeyWithTls" -}}
+{{- $hasAccess := lookup "v1" "ConfigMap" .Release.Namespace "" }}
+{{- if and .Values.security.logins .Values.security.secretName (not .Values.security.keySecretName) (not $hasAccess) }}true{{ end }}
 {{- end }}
 
-{{/* Takes a list of the context and "member" or "client". A member's key needs no login. */}}
+{{- define "rockpool.keySecret" -}}
+{{ .Values.security.keySecretName | default (printf "%s-key" (include "rockpool.name" .)) }}
+{{- end }}
+
+{{- define "rockpool.confMounts" -}}
+- {name: conf, mountPath: /etc/alluxio, readOnly: true}
+- {name: tls, mountPath: /etc/rockpool-tls, readOnly: true}
+{{- end }}
+
+{{/* Takes a list of the context and "member" or "client". A client gets the cluster key, by which it
+acts for any user, unless all users must log in. */}}
 {{- define "rockpool.confVolumes" -}}
-{{- $secret := include "rockpool.tlsSecret" (first .) -}}
+{{- $root := first . }}
+{{- $isMember := eq (last .) "member" }}
+{{- $secret := include "rockpool.tlsSecret" $root -}}
 - name: conf
-  configMap: {name: {{ include "rockpool.name" (first .) }}}
-{{- if ne (first .).Values.security.tls "disabled" }}
+  configMap: {name: {{ include "rockpool.name" $root }}}
 - name: tls
   projected:
     defaultMode: 288 # r--r-----
     sources:
+      {{- if ne $root.Values.security.tls "disabled" }}
       - secret: {name: {{ $secret }}, items: [{key: ca.crt, path: ca.pem}]}
-      {{- if eq (last .) "member" }}
+      {{- if $isMember }}
       - secret: {name: {{ $secret }}, items: [{key: tls.crt, path: cert.pem}, {key: tls.key, path: key.pem}]}
-      - secret: {name: {{ $secret }}, optional: true, items: [{key: secrets.key, path: secrets.key}]}
       {{- end }}
-{{- end }}
+      {{- end }}
+      {{- if and $isMember (include "rockpool.keepsKeyWithTls" $root) }}
+      - secret: {name: {{ $secret }}, optional: true, items: [{key: secrets.key, path: secrets.key}]}
+      {{- else if or $isMember (not $root.Values.security.logins) }}
+      - secret: {name: {{ include "rockpool.keySecret" $root }}, items: [{key: secrets.key, path: secrets.key}]}
+      {{- end }}
 {{- end }}

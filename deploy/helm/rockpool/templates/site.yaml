@@ -21,9 +21,7 @@ data:
     alluxio.user.worker.list.refresh.interval=10s
     rockpool.web.allowed.hosts={{ include "rockpool.serviceNames" (list . (include "rockpool.name" .)) }}
     rockpool.web.forwarding.enabled=true
-    {{- if ne .Values.security.tls "disabled" }}
     rockpool.security.dir=/etc/rockpool-tls
-    {{- end }}
     {{- if include "rockpool.dialsTls" . }}
     alluxio.network.tls.enabled=true
     rockpool.security.plain.accepted={{ eq .Values.security.tls "preferred" }}

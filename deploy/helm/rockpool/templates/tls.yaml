@@ -10,7 +10,7 @@ type: kubernetes.io/tls
 metadata:
   name: {{ include "rockpool.tlsSecret" . }}
   labels: {{- include "rockpool.labels" . | nindent 4 }}
-  # The journals outlast the release, and secrets.key decrypts the credentials in them.
+  # Clients keep the CA beyond the release.
   annotations: {helm.sh/resource-policy: keep}
 data:
   {{- with (lookup "v1" "Secret" .Release.Namespace (include "rockpool.tlsSecret" .)).data }}
@@ -25,6 +25,5 @@ data:
   ca.crt: {{ b64enc $ca.Cert }}
   tls.crt: {{ b64enc $own.Cert }}
   tls.key: {{ b64enc $own.Key }}
-  secrets.key: {{ randBytes 32 | sha256sum | printf "%s\n" | b64enc }}
   {{- end }}
 {{- end }}
