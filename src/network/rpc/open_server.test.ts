@@ -71,7 +71,7 @@ for (const transport of RPC_TRANSPORTS)
     assert.deepEqual(await client.unary(methods.getServiceVersion, {}), { version: 2 });
     await assert.rejects(client.unary(GetPinnedFileIds, {}), {
       status: "PERMISSION_DENIED",
-      message: /no certificate of this cluster/,
+      message: /no key or certificate of this cluster/,
     });
     await assert.rejects(plain.unary(methods.getServiceVersion, {}), {
       status: "UNAUTHENTICATED",

@@ -369,6 +369,6 @@ async function* endedBy<T>(
 
 /** Every caller is `user`: for a Unix socket that only the owner of the process can open. */
 export function trustingAuthenticator(user: string): Authenticator {
-  const caller: Caller = { user, connectionUser: user, proof: "owner" };
+  const caller: Caller = { user, connectionUser: user };
   return { callerOf: () => caller };
 }

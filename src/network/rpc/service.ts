@@ -75,7 +75,7 @@ export const isOfMember = (proof: Proof | undefined): boolean =>
 export type Caller = {
   readonly user: string;
   readonly connectionUser: string;
-  /** Left out for a user about whom a worker asks. */
+  /** Left out where no login was checked. */
   readonly proof?: Proof;
   /** Groups that the client has claimed for the user, and is trusted for. */
   readonly groups?: readonly string[];

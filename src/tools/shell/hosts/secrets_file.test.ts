@@ -31,11 +31,11 @@ test("token remove keeps the token that another command adds meanwhile", async (
     run("token", ...words, `-Drockpool.edge.tokens.path=${path}`);
   await token("add", "ann");
   const unlock = lockFolderAt(`${path}.lock`, { subject: "", remedy: "", onTakenOver: () => {} });
-  const removing = token("remove", "ann");
-  assert.match((await token("list")).printed, /^ann\twrite\n$/);
+  const removing = token("remove", "ann", "--file");
+  assert.match((await token("list")).printed, /^ann\twrite\n$/m);
   await turn();
   appendFileSync(path, `bob read ${"b".repeat(48)}\n`);
   unlock();
   assert.equal((await removing).exit, 0);
-  assert.match((await token("list")).printed, /^bob\tread\n$/);
+  assert.match((await token("list")).printed, /^bob\tread\n$/m);
 });

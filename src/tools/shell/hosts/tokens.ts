@@ -170,9 +170,9 @@ async function removeFromFile(session: Session, user: string): Promise<boolean> 
 }
 
 const remove: Command = {
-  usage: "<user>|<id>",
+  usage: "<user>|<id> [--file]",
   summary: "Removes all tokens of a user, or the one with an id.",
-  flags: [],
+  flags: [{ names: ["file"], help: "only from the file of this host, not from the cluster" }],
   manual: {
     description: [
       "Masters refuse them at once, and workers within seconds; users who are logged in with them are logged out. A token in a file ends on each host that has the changed file. Connections of edge clients that exist are not closed.",
@@ -190,7 +190,7 @@ const remove: Command = {
     const { path } = fileIfReadable(session);
     const wasInFile = await removeFromFile(session, name);
     if (wasInFile) await say(session.console, `The tokens of ${name} are removed from ${path}`);
-    const count = await removeFromCluster(session, name, wasInFile);
+    const count = given.has("file") ? 0 : await removeFromCluster(session, name, wasInFile);
     if (count > 0) await say(session.console, `${count} of the cluster's tokens ended`);
     if (count > 0 || wasInFile) return EXIT_OK;
     throw new RockpoolError(
