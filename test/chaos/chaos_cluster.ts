@@ -11,6 +11,7 @@
  * (`deaths`).
  * @module
  */
+
 import { execFile } from "node:child_process";
 import {
   closeSync,
@@ -36,7 +37,7 @@ import {
 } from "../../src/base/world/process_table.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { openCluster } from "../../src/tools/local/cluster.ts";
-import { logFile, nodeConfDir, nodeDir } from "../../src/tools/local/cluster_files.ts";
+import { logFile, nodeConfDir, nodeDir, readRunFile } from "../../src/tools/local/cluster_files.ts";
 import { freePortOffset } from "../../src/tools/local/free_ports.ts";
 import {
   type LocalNode,
@@ -48,6 +49,7 @@ import {
 import { runningIdentity, startNode, stopNodes } from "../../src/tools/local/processes.ts";
 import { askHealth, findLeader } from "../../src/tools/processes/probe.ts";
 import type { ZooKeeperServers } from "../services/zookeeper_servers.ts";
+import { dialerOf } from "./dialer.ts";
 import { keepEvidence } from "./evidence.ts";
 import { FaultProxy } from "./fault_proxy.ts";
 import type { Chance } from "./random.ts";
@@ -188,17 +190,9 @@ export class ChaosCluster {
         targetHost: bindHost(net, node),
         port: node.journalPort ?? 0,
       }));
-      const addresses = members.map(
-        ({ name, listenHost, port }) => [name, `${listenHost}:${port}`] as const,
-      );
-      proxy = await FaultProxy.open(members, (bytes) => {
-        // A greeting begins with the address of the dialling master; see
-        // src/consensus/journal/peers/peer_frame.ts.
-        const text = Buffer.from(bytes).toString("latin1");
-        const found = addresses
-          .map(([name, address]) => ({ name, at: text.indexOf(address) }))
-          .filter(({ at }) => at >= 0);
-        return found.sort((one, other) => one.at - other.at)[0]?.name ?? null;
+      proxy = await FaultProxy.open(members, (_bytes, accepted) => {
+        const hasDialled = dialerOf(accepted);
+        return masters.find((node) => hasDialled(readRunFile(dir, node)?.pid))?.name ?? null;
       });
       const { zookeeper } = options;
       const patientMaster = zookeeper === null ? patientMasterOf(options) : null;

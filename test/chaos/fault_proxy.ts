@@ -14,8 +14,8 @@
  * work.
  *
  * The proxy buffers at most `QUEUE_BYTES_MAX` per direction of a connection; then the sender has to
- * wait. It identifies the dialling member from the first bytes (`identify`), since all members
- * share one host.
+ * wait. It identifies the dialling member by a function (`identify`), since all members share
+ * one host.
  * @module
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -30,8 +30,8 @@ export type ProxiedMember = {
   readonly port: number;
 };
 
-/** The sender of these first bytes; null while they are not enough. */
-export type Identify = (firstBytes: Uint8Array) => string | null;
+/** The sender of these first bytes; null while it is not known. */
+export type Identify = (firstBytes: Uint8Array, accepted: Socket) => string | null;
 
 export type DirectionCounts = {
   bytes: number;
@@ -323,7 +323,7 @@ export class FaultProxy {
     let first = Buffer.alloc(0);
     const onData = (bytes: Buffer) => {
       first = Buffer.concat([first, bytes]);
-      const from = this.#identify(first);
+      const from = this.#identify(first, near);
       if (from === null && first.length < IDENTIFY_BYTES_MAX) return;
       near.off("data", onData);
       near.off("end", onEnd);

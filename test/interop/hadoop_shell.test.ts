@@ -82,7 +82,10 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     folder = await mkdtemp(join(tmpdir(), "rockpool-interop-"));
     cluster = await LocalCluster.start({ masters: 3, workers: 2, workerBytes: 4 * 1024 ** 3 });
     shell = new HadoopShell(java.classpath);
-    localShell = new HadoopShell(java.classpath, ["-Dalluxio.user.hostname=localhost"]);
+    localShell = new HadoopShell(java.classpath, [
+      "-Dalluxio.user.hostname=localhost",
+      "-Dalluxio.user.short.circuit.enabled=true",
+    ]);
   });
 
   after(async () => {

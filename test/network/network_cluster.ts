@@ -2,12 +2,14 @@
  * Three masters and two workers with default timeouts, each on a host of a {@link Network}.
  * @module
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, mkdtempSync, openSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { formatProperty } from "../../src/base/conf/properties_file.ts";
+import { ensureClusterKey } from "../../src/network/tls/cluster_key.ts";
 import type { NodeKind } from "../../src/tools/local/plan.ts";
 import { askHealth } from "../../src/tools/processes/probe.ts";
 import { formatNode, until } from "../chaos/chaos_cluster.ts";
@@ -40,6 +42,7 @@ const hasEnded = ({ child }: Daemon) => child.exitCode !== null || child.signalC
 
 export class NetworkCluster {
   readonly dir = mkdtempSync(join(tmpdir(), "rockpool-network-"));
+  readonly #securityDir = join(this.dir, "security");
   readonly masterAddresses: readonly string[];
   readonly #hosts: Hosts;
   readonly #daemons: Daemon[] = [];
@@ -49,6 +52,7 @@ export class NetworkCluster {
     this.#hosts = hosts;
     this.masterAddresses = hosts.masters.map(({ address }) => `${address}:19998`);
     for (const name of ["logs", "ufs"]) mkdirSync(join(this.dir, name));
+    ensureClusterKey(this.#securityDir);
   }
 
   async start(mainScript: string, hasZooKeeper: boolean): Promise<void> {
@@ -90,6 +94,8 @@ export class NetworkCluster {
       "alluxio.master.mount.table.root.ufs": join(this.dir, "ufs"),
       "alluxio.worker.tieredstore.level0.dirs.path": join(home, "cache"),
       "alluxio.worker.ramdisk.size": "512MB",
+      "rockpool.security.dir": this.#securityDir,
+      "rockpool.security.trusted.hosts": this.#hosts.clients.address,
     }).map(([key, value]) => `${formatProperty(key, value)}\n`);
     mkdirSync(confDir, { recursive: true });
     writeFileSync(join(confDir, "alluxio-site.properties"), lines.join(""));

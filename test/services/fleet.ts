@@ -102,6 +102,8 @@ export class Fleet {
       "alluxio.master.web.port": 19_999 + this.#portOffset,
       "alluxio.master.embedded.journal.port": 19_200 + this.#portOffset,
       "alluxio.user.hostname": address,
+      "rockpool.security.dir": join(this.folder, "security"),
+      "rockpool.security.trusted.hosts": `127.0.0.0/8,${this.#master.address}/16`,
       "alluxio.worker.hostname": address,
       "alluxio.worker.bind.host": address,
       "alluxio.worker.web.bind.host": address,
