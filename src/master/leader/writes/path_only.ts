@@ -18,7 +18,7 @@ export function operationText(id: OperationId | null): string {
   return id === null ? "" : `${id.high.toString(36)}.${id.low.toString(36)}`;
 }
 
-const hostOf = (peer: string) => peer.slice(0, peer.lastIndexOf(":"));
+export const hostOf = (peer: string) => peer.slice(0, peer.lastIndexOf(":"));
 
 /**
  * @param createOperation the create's operation id, which a completion of ASYNC_THROUGH repeats

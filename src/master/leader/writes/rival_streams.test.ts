@@ -91,3 +91,38 @@ test("a process can write a path again whose failed file was renamed", async () 
   await fileSystem.completeFile(call, PATH, COMPLETE);
   assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).isCompleted, true);
 });
+
+const FIRST = { high: 0n, low: 1n };
+
+/** One host has opened the path by two connections. @param isReconnected the first has ended */
+async function twoConnections(isReconnected: boolean, isFirstOpen: boolean) {
+  const master = masterWith(isFirstOpen);
+  const connection: { leftMs: number | null } = { leftMs: null };
+  const first = { ...from("a:1"), client: connection };
+  const second = { ...from("a:2"), client: { leftMs: null } };
+  await master.fileSystem.createFile({ ...first, operationId: FIRST }, PATH, CACHED);
+  if (isFirstOpen) await master.fileSystem.newBlockId(first, PATH);
+  if (isReconnected) connection.leftMs = 0;
+  await master.fileSystem.createFile(second, PATH, CACHED);
+  await master.blockNamespace.commitBlock(await master.fileSystem.newBlockId(second, PATH), 5);
+  const complete = () => master.fileSystem.completeFile(second, PATH, COMPLETE);
+  return { ...master, complete, ofFirst: isReconnected ? second : first };
+}
+
+test("an open stream counts after its process has reconnected, and not for another process", async () => {
+  await rejects((await twoConnections(true, true)).complete(), ...SECOND);
+  await (await twoConnections(false, true)).complete();
+});
+
+test("a stream without a block before a reconnect keeps the next file from being published", async () => {
+  for (const isReconnected of [true, false]) {
+    const { fileSystem, complete, ofFirst } = await twoConnections(isReconnected, false);
+    const closed = fileSystem.completeFile(ofFirst, PATH, { ...COMPLETE, createOperation: FIRST });
+    await rejects(closed, "NOT_FOUND");
+    await (isReconnected ? rejects(complete(), "NOT_FOUND") : complete());
+  }
+});
+
+test("a process can write the path that a crashed one of its host has left open", async () => {
+  await (await twoConnections(true, false)).complete();
+});
