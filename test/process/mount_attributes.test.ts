@@ -56,6 +56,17 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
     assert.deepEqual([mode, mtime.seconds], [0o600, 5]);
   });
 
+  test("a chmod moves the time of change of a file that is being rewritten", async () => {
+    await writeFile(at("/rivalled"), "old");
+    const file = await open(at("/rivalled"), "w");
+    await file.write("ours");
+    await writeFile(at("/rivalled", 1), "theirs");
+    await file.chmod(0o600);
+    const [{ ctimeMs }, status] = [await file.stat(), await mounted.files.getStatus("/rivalled")];
+    await file.close();
+    assert.ok(Math.round(ctimeMs) >= changedMsOf(status));
+  });
+
   test("a file that is written with an old time has the time of change of its writing", async () => {
     await writeFile(at("/copied"), "old");
     const file = await open(at("/copied"), "w");

@@ -374,7 +374,8 @@ export class View {
       sizeBytes: type === "directory" ? 4096 : lengthBytes,
       accessed: deferred?.atime ?? content.atime,
       modified: deferred?.mtime ?? modified ?? content.mtime,
-      changed: later(content.ctime, open?.changed ?? content.ctime),
+      // An open file takes no other status during its commit or rewrite.
+      changed: later(later(content.ctime, known.status.ctime), open?.changed ?? content.ctime),
       mode: FILE_TYPE[type] | (type === "symlink" ? 0o777 : specialBits | (deferred?.mode ?? mode)),
       linkCount,
       uid,
