@@ -80,6 +80,7 @@ export function listPages(
     isStrict: paging.isStrict ?? true,
     commonOptions: { syncIntervalMs: paging.syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
+    ...(paging.isPrefix === true && { isPrefix: true }),
   };
   return pagesOf(port, path, startAfter, options, signal, paging);
 }

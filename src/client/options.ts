@@ -224,6 +224,8 @@ export type ListPagesOptions = Omit<ListOptions, "isRecursive"> &
      * False: nothing is told of blocks and of what is cached, which takes less time. Default: true.
      */
     readonly hasBlocks?: boolean;
+    /** Fails if a file at or above the path hides keys of its bucket, such as `d` does `d/x`. */
+    readonly isPrefix?: boolean;
     /** Gets the directory's id before each page, for callers that go on with `startAfter` later. */
     readonly onDirectory?: (id: bigint) => void;
   };

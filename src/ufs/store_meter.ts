@@ -194,6 +194,7 @@ function meteredObjects(objects: Objects, meter: StoreMeter): Objects {
     listTree: (...args) => meter.measureListing(objects.listTree(...args), sizeOf),
     isListedAs: (path, pages) =>
       meter.measureListing(objects.isListedAs(path, pages), () => pages.length * PAGE_ENTRIES),
+    hasKeysBelow: (path) => meter.measure(objects.hasKeysBelow(path), LOOKUP),
     stage: (...args) => meteredStaging(objects.stage(...args), meter),
     publish: (...args) => meter.measure(objects.publish(...args), BULK),
     openVersion: async (...args) => meteredReader(await objects.openVersion(...args), meter),

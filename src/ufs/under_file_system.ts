@@ -418,6 +418,8 @@ export interface Objects {
    * @returns true only if nothing has changed
    */
   isListedAs(path: string, pages: readonly PageValidator[]): Promise<boolean>;
+  /** Whether a key begins with a path and a slash, also if an object has that path. */
+  hasKeysBelow(path: string): Promise<boolean>;
   /**
    * Called before the store is mounted for writing.
    * @throws RockpoolError FAILED_PRECONDITION when it lacks calls that safe changes need

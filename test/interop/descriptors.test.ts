@@ -132,6 +132,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.GetStatusPOptions 1002 is_overwrite optional bool -",
   "field alluxio.grpc.file.ListStatusPOptions 1000 without_blocks optional bool -",
   "field alluxio.grpc.file.ListStatusPOptions 1001 is_strict optional bool -",
+  "field alluxio.grpc.file.ListStatusPOptions 1002 is_prefix optional bool -",
   "field alluxio.grpc.file.ListStatusPResponse 1000 directory_id optional int64 -",
   "field alluxio.grpc.file.ListStatusPartialPResponse 1000 directory_id optional int64 -",
   "field alluxio.grpc.file.CreateFilePOptions 1020 keeps_old optional bool -",

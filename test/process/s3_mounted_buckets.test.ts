@@ -129,6 +129,13 @@ test("an object replaces one that the cluster has not seen, also in a listed dir
     }
 });
 
+test("a listing of keys that an object hides fails", async () => {
+  for (const key of ["a/two/twins/d", "a/two/twins/d/x", "a/two/twins/alone"]) store.put(key, "1");
+  await assert.rejects(list({ Prefix: "a/two/twins/d/" }), /has the name of an object/);
+  assert.deepEqual(await list({ Prefix: "a/two/twins/alone/" }), []);
+  for (const key of ["a/two/twins/d", "a/two/twins/d/x"]) store.objects.delete(key);
+});
+
 test("a directory of the bucket's name comes first", async () => {
   assert.equal((await cluster.cli("fs", "mkdir", "/bucket")).exit, 0);
   await cluster.until("the directory shows", async () => (await list({})).length === 0);

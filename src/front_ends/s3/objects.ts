@@ -554,7 +554,8 @@ export class Objects {
     options: ListPagesOptions,
   ): AsyncGenerator<readonly FileStatus[]> {
     try {
-      const pages = this.files.listPages(path || "/", { ...options, hasBlocks: false });
+      const wanted = { ...options, hasBlocks: false, isPrefix: path === root };
+      const pages = this.files.listPages(path || "/", wanted);
       for await (const page of pages) {
         if (page[0]?.path === path) return; // a file, which has no children
         for (const status of page) if (status.name.startsWith(HIDDEN)) this.#removeLeft(status);

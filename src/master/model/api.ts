@@ -357,6 +357,8 @@ export type ListPageOptions = ListOptions & {
   readonly prefix: string;
   /** Whether the infos say where their blocks are. Default: true. */
   readonly hasPlaces?: boolean;
+  /** Whether the caller means all keys below the path, also those that a file hides. */
+  readonly isPrefix?: boolean;
   /** Whether the caller does without `fileCount`, so that a page need not wait for later ones. */
   readonly withoutCount?: boolean;
   /** Whether the caller may resume after an id. Links then show their own, not their file's. */

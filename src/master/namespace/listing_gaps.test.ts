@@ -61,6 +61,32 @@ for (const [key, gap] of [
     assert.deepEqual(await list(master, "/d", ALWAYS), ["/d/f"]);
   });
 
+test("a prefix fails at and below an object that hides keys, whether its directory is listed or not", async (t) => {
+  const master = await onBucket(t, { "d/f": "1", "d/f/sub/x": "2" });
+  const page = (path: string, isPrefix: boolean) =>
+    master.fileSystem.listStatusPartial(root, at(path), { ...PAGE, isPrefix });
+  for (const _ of ["unlisted", "listed"]) {
+    for (const path of ["/d/f", "/d/f/sub"])
+      await rejects(page(path, true), "FAILED_PRECONDITION", /"f\/" in its under store/);
+    assert.equal((await page("/d/f", false)).fileInfos.length, 1);
+    await list(master, "/d", { isStrict: false });
+  }
+});
+
+test("a prefix at another object costs one request, and none in a listed directory", async (t) => {
+  const master = await onBucket(t, { "d/f": "1", "d/g": "1" });
+  const { fileSystem, s3 } = master;
+  const countFor = async (path: string) => {
+    await fileSystem.getStatus(root, at(path), STATUS);
+    s3.asked = [];
+    await fileSystem.listStatusPartial(root, at(path), { ...PAGE, isPrefix: true });
+    return s3.asked.length;
+  };
+  assert.deepEqual([await countFor("/d/f"), await countFor("/d/f")], [1, 0]);
+  await list(master, "/d");
+  assert.equal(await countFor("/d/g"), 0);
+});
+
 const LOGS = { "d/logs": "", "d/logs-1": "", "d/logs.2": "x", "d/logs/a": "x", "d/z": "" };
 
 for (const pageKeysMax of [1, 2, 3, 1000])

@@ -6,6 +6,7 @@
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { InodeId } from "../../base/common/ids.ts";
 import { visible } from "../../base/common/visible.ts";
+import type { Inode } from "../model/inode.ts";
 import type { ListingParts } from "../model/listing.ts";
 import { SkippedNames } from "../model/skipped_names.ts";
 
@@ -42,9 +43,19 @@ export class ListingGaps {
         parts.onLeft?.(id);
         const { count, names } = SkippedNames.of(this.#view.inode(id) ?? { xattr: {} });
         this.#skippedCount += count;
-        for (const name of names) this.#name(id, `"${name}" in its under store ${reasonFor(name)}`);
+        for (const name of names) this.#nameSkipped(id, name);
       },
     };
+  }
+
+  /** Notes the keys that begin with the name of a file. */
+  noteHiddenBy({ parentId, name }: Inode): void {
+    this.#skippedCount++;
+    this.#nameSkipped(parentId, `${name}/`);
+  }
+
+  #nameSkipped(directoryId: InodeId, name: string): void {
+    this.#name(directoryId, `"${name}" in its under store ${reasonFor(name)}`);
   }
 
   /** @throws RockpoolError PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION */

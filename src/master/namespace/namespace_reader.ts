@@ -296,6 +296,24 @@ export class NamespaceReader {
     return this.#page(call, path, options, evictions).finally(evictions.end);
   }
 
+  /** S3 shows a file, or a path below one, as an empty listing. A bucket may have keys there. */
+  async #beginAsPrefix(call: Call, path: Path, load: LoadMetadata, begin: () => Promise<Inode>) {
+    const { loader, state } = this.#parts;
+    const requireNoKeys = async () => {
+      const file = await loader.fileOverKeys(path, freshnessFor(call, load));
+      const gaps = new ListingGaps(state.view);
+      if (file !== null) gaps.noteHiddenBy(file);
+      gaps.requireNone(path);
+    };
+    const inode = await begin().catch(async (error: unknown) => {
+      if (isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "INVALID_ARGUMENT"))
+        await requireNoKeys();
+      throw error;
+    });
+    if (inode.kind === "file") await requireNoKeys();
+    return inode;
+  }
+
   async #page(
     caller: Call,
     path: Path,
@@ -308,7 +326,10 @@ export class NamespaceReader {
     const call = isFirst ? caller : { ...caller, syncIntervalMs: -1 };
     const isAskedAgain = options.loadMetadata === "always" && !isFirst;
     const loadMetadata = isAskedAgain ? "once" : options.loadMetadata;
-    const inode = await this.beginListing(call, path, loadMetadata);
+    const begin = () => this.beginListing(call, path, loadMetadata);
+    const inode = await (options.isPrefix === true
+      ? this.#beginAsPrefix(caller, path, loadMetadata, begin)
+      : begin());
     if (inode.kind === "file")
       return { entries: [{ inode, path }], isTruncated: false, fileCount: 1 };
     const walk = isRecursive ? recursiveWalk(path) : undefined;

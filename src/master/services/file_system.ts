@@ -205,6 +205,7 @@ function listings(ports: MasterServicePorts) {
             batchSize: wanted > 0 ? Math.min(wanted, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
             prefix: prefixOf(options?.prefix ?? ""),
             ...(!hasBlocks && { hasPlaces: false }),
+            isPrefix: options?.options?.isPrefix === true,
             withoutCount: options?.startAfter !== undefined,
             hasEntryIds: options?.startAfter === undefined,
           },

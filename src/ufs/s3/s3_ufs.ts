@@ -378,11 +378,20 @@ export class S3UnderFileSystem implements UnderFileSystem {
     );
   }
 
+  async hasKeysBelow(path: string): Promise<boolean> {
+    return this.#hasKeys(prefixOf(this.#check(path)));
+  }
+
+  async #hasKeys(prefix: string): Promise<boolean> {
+    for await (const { objects, prefixes } of this.#bucket.list(prefix, { atOnce: 2 }))
+      if (objects.length > 0 || prefixes.length > 0) return true;
+    return false;
+  }
+
   /** Whether the listing of its parent would show a directory. */
   async #isListed(key: string): Promise<boolean> {
     const prefix = prefixOf(key);
-    for await (const { objects, prefixes } of this.#bucket.list(prefix, { atOnce: 2 }))
-      if (objects.length > 0 || prefixes.length > 0) return true;
+    if (await this.#hasKeys(prefix)) return true;
     // An empty folder behind a gateway has no key, and only shows from above. One page is read,
     // since some stores ignore `after`.
     const after = `${key}.${LAST_CHARACTER}`;

@@ -27,6 +27,8 @@ export function guarded(store: UnderFileSystem, breaker: CircuitBreaker) {
       ((part: Parameters<Objects["listTree"]>[0]) => breaker.read(objects.listTree(part))),
     isListedAs: async (path: string, pages: readonly PageValidator[]) =>
       objects !== undefined && breaker.read(objects.isListedAs(path, pages)),
+    hasKeysBelow: async (path: string) =>
+      objects !== undefined && breaker.read(objects.hasKeysBelow(path)),
     /** The first bytes of a file. */
     read: (path: string, lengthBytes: number) => breaker.read(read(store, path, lengthBytes)),
     /** Null when there is no such file. */

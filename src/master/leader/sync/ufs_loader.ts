@@ -15,6 +15,7 @@ import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isUfsWithin } from "../../model/mount_table.ts";
+import { SkippedNames } from "../../model/skipped_names.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { asStoreWait } from "../store_wait.ts";
@@ -248,6 +249,26 @@ export class UfsLoader {
   async confirmMissing(path: Path, freshness: Freshness): Promise<void> {
     const next = isBarred(freshness) ? null : missingOn(this.#walk(path), true);
     if (next !== null) await this.#inStore(next.parent)?.requireStore();
+  }
+
+  /** The file at or above a path, if it hides keys of its bucket that begin with its name. */
+  async fileOverKeys(path: Path, freshness: Freshness): Promise<Inode | null> {
+    const { view } = this.#parts.state;
+    const file = lastOf(this.#walk(path));
+    const own = file.kind === "file" && file.isInUfs ? view.pathOf(file.id) : null;
+    if (own === null || isBarred(freshness) || !this.#isInBucket(own)) return null;
+    const parent = view.existing(file.parentId);
+    const [sinceMs, askedMs] = [Math.max(EVER, this.#sinceMs(own, freshness)), this.#queries.now()];
+    const isWhole = parent.kind === "directory" && SkippedNames.of(parent).count === 0;
+    if (isWhole && this.#known.isComplete(parent, sinceMs)) return null;
+    if (this.#known.of(file.id).listedMs >= sinceMs) return null;
+    const found: { file: Inode | null } = { file: null };
+    await this.#orCached(own, freshness, async () => {
+      const { store, within } = new StoreDirectory(this.#parts, own);
+      if (await store.hasKeysBelow(within)) found.file = file;
+      else this.#known.note(file.id, { listedMs: askedMs });
+    });
+    return found.file;
   }
 
   /**
