@@ -27,6 +27,8 @@ export type UfsStatus = {
    * Changes whenever the content may have changed. An etag, or time of change, length and inode.
    */
   readonly fingerprint: string;
+  /** See `Ctimes`. */
+  readonly ctimeUs?: number;
   /** Set for a symbolic link that is not shown as its target. */
   readonly linkTarget?: Uint8Array;
 };
@@ -361,6 +363,7 @@ export interface UnderFileSystem {
 export type Capabilities = {
   readonly paging?: Paging;
   readonly clock?: OwnClock;
+  readonly ctimes?: Ctimes;
   readonly objects?: Objects;
   /** Buckets that speak S3's protocol. */
   readonly headers?: Headers;
@@ -384,6 +387,12 @@ export interface Paging {
 export interface OwnClock {
   /** How far the store's clock is ahead of this host's. */
   clockOffsetMs(): Promise<number>;
+}
+
+/** Lookups and listings tell the ctime of a file with bytes, which no writer can set back. */
+export interface Ctimes {
+  /** Undefined when there is no such file. */
+  ctimeUsOf(path: string): Promise<number | undefined>;
 }
 
 export type PutOrder = {

@@ -68,6 +68,11 @@ export function permits(precondition: Precondition, found: FoundFile): boolean {
   return precondition.some((known) => isVersionOf(known, found));
 }
 
+/** Like `permits`, but former fingerprints do not count: a rewrite may have kept them. */
+export function permitsSurely(precondition: Precondition, found: FoundFile): boolean {
+  return permits(precondition, { ...found, formerFingerprints: [] });
+}
+
 export function mayDelete(condition: DeleteCondition, found: FoundFile): boolean {
   const { versions = true, unmodifiedSinceMs = Infinity } = condition;
   return permits(versions, found) && (found.lastModifiedMs ?? 0) <= unmodifiedSinceMs;

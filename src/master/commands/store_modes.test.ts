@@ -83,7 +83,7 @@ test("a link is as open as the folders on the way to its target", async () => {
 });
 
 for (const closed of ["d/f", "d", ".", ".."])
-  test(`a sync follows chmod go-rwx ${closed}, and keeps the cached file`, async () => {
+  test(`a sync follows chmod go-rwx ${closed}, and keeps the file`, async () => {
     const { mount, sync, chmod, reads, statusOf } = setUp({ "d/f": 0o644, "d/": 0o755 });
     await mount();
     for (let round = 0; round < 3; round++) await sync();
@@ -92,7 +92,9 @@ for (const closed of ["d/f", "d", ".", ".."])
     chmod(closed, 0o700);
     await sync();
     assert.equal(await reads("/m/d/f"), false);
-    assert.equal((await statusOf("/m/d/f")).id, id);
+    const now = await statusOf("/m/d/f");
+    // Its own new ctime may stand for new bytes, too.
+    assert.equal(closed === "d/f" ? now.nodeId : now.id, id);
   });
 
 test("the sync of one file or directory follows its own mode", async () => {

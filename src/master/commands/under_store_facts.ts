@@ -26,6 +26,7 @@ import { succeeding } from "../model/node_index.ts";
 import { asLink, withExtras } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves, SINCE } from "../model/rules.ts";
+import { noteCtime } from "../model/store_ctimes.ts";
 import { pathOfUfs } from "../model/store_paths.ts";
 import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
 import { keepsStoredTimes, noteStored } from "../model/stored_times.ts";
@@ -41,6 +42,7 @@ import {
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
 import { restartOvertakenCopies } from "./posix/name_copies.ts";
+import { renew } from "./renewals.ts";
 import { withStickyOfStore } from "./store_modes.ts";
 import { keepIfInUse } from "./store_ops/emptied_directories.ts";
 import { blockerOf, isReserved } from "./store_ops/footprint.ts";
@@ -92,10 +94,14 @@ export function applyObservation(context: ChangeContext, command: Observation): 
     !touchesReserved(editor.view, command);
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
   const found = new Set(command.facts.map(({ name }) => name));
+  const renewals = new Map(command.facts.filter((one) => one.isRenewal).map((f) => [f.name, f]));
   const former = new Map<string, Inode>();
   for (const known of command.kind === "syncedWithUfs" ? command.gone : []) {
-    const inode = takeOut(context, directory.id, known, found);
-    if (inode !== null) former.set(inode.name, inode);
+    const inode = outdatedChild(editor.view, directory.id, known);
+    if (inode === null) continue;
+    const renewal = renewals.get(inode.name);
+    if (renewal !== undefined && inode.kind === "file") renew(context, inode, renewal);
+    else if (takeOut(context, inode, found)) former.set(inode.name, inode);
   }
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
   const keepsTime = keepsStoredTimes(editor.view, ufsPathOf(editor, directory.id));
@@ -135,28 +141,28 @@ function changesEntries(
   return knewAll(directory) && facts.some(isAdded);
 }
 
-/**
- * Removes a child that the under store no longer has, and its blocks.
- * @returns null when the child changed meanwhile or has children; it then stays
- */
-function takeOut(
-  { editor }: ChangeContext,
+/** Null when the child changed meanwhile or has children; it then stays. */
+function outdatedChild(
+  view: NamespaceView,
   directoryId: InodeId,
   { id, fingerprint }: CommandOf<"syncedWithUfs">["gone"][number],
-  foundNames: ReadonlySet<string>,
 ): Inode | null {
-  const inode = editor.view.inode(id);
+  const inode = view.inode(id);
   const isAsKnown =
     inode?.parentId === directoryId &&
-    (inode.persistence === "PERSISTED" || isRestoredAhead(editor.view, inode)) &&
+    (inode.persistence === "PERSISTED" || isRestoredAhead(view, inode)) &&
     inode.ufsFingerprint === fingerprint;
   if (!isAsKnown || (inode.kind === "directory" && inode.childCount > 0)) return null;
-  const path = reserves(editor.view) ? editor.view.pathOf(id) : null;
-  if (path !== null && isReserved(editor.view, path)) return null;
-  if (!foundNames.has(inode.name) && keepIfInUse(editor, inode)) return null;
+  const path = reserves(view) ? view.pathOf(id) : null;
+  return path !== null && isReserved(view, path) ? null : inode;
+}
+
+/** Removes a child that the under store no longer has, and its blocks, unless it is in use. */
+function takeOut({ editor }: ChangeContext, inode: Inode, found: ReadonlySet<string>): boolean {
+  if (!found.has(inode.name) && keepIfInUse(editor, inode)) return false;
   editor.unlink(inode, null);
   editor.removeInode(inode);
-  return inode;
+  return true;
 }
 
 /** `isNews`: the cluster has shown the name with another version, or as missing. */
@@ -175,7 +181,10 @@ function loadChild(
 ): void {
   const { editor, timeMs } = context;
   const known = editor.view.child(parentId, fact.name);
+  const { ctimeUs } = fact;
   if (known !== null) {
+    const isFirstCtime = ctimeUs !== undefined && known.extras?.ctimeUs === undefined;
+    if (isFirstCtime) noteCtime(editor, known, ctimeUs);
     if (!fact.isDirectory || known.kind !== "directory") return;
     // Users created the directory here, and others created it in the store: its children there are
     // not loaded yet.
@@ -186,6 +195,7 @@ function loadChild(
       editor.put(withTimes(known, fact.lastModifiedMs));
     return;
   }
+  if (fact.isRenewal === true) return; // its file has left meanwhile
   const parent = editor.directory(parentId);
   const plain = inodeOf(editor.takeContainerId(), parent, fact, blockSizeBytes);
   const found = fact.linkTarget
@@ -205,6 +215,7 @@ function loadChild(
   if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
   if (keepsTime && !fact.isDirectory)
     child.extras = Object.assign({}, child.extras, { storedMs: fact.lastModifiedMs });
+  if (ctimeUs !== undefined) child.extras = Object.assign({}, child.extras, { ctimeUs });
   if (isNews) child.extras = Object.assign({}, child.extras, { changedMs: timeMs });
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);

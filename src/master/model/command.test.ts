@@ -24,6 +24,7 @@ const WRITER_FIXTURE = "test/fixtures/commands-writer-v1.bin";
 const SKIP_FIXTURE = "test/fixtures/commands-skip-v1.bin";
 const SUSPEND_FIXTURE = "test/fixtures/commands-suspend-v1.bin";
 const MODES_FIXTURE = "test/fixtures/commands-modes-v1.bin";
+const RENEWAL_FIXTURE = "test/fixtures/commands-renewal-v1.bin";
 const SEEN_FIXTURE = "test/fixtures/commands-seen-v1.bin";
 const QUOTA_FIXTURE = "test/fixtures/commands-quota-v1.bin";
 const TOKENS_FIXTURE = "test/fixtures/commands-tokens-v1.bin";
@@ -322,6 +323,28 @@ const MODES_COMMANDS: readonly Command[] = [
   { kind: "restrictModes", inodes: [{ id: 7n as InodeId, mode: 0o777, storeMode: 0o1770 }] },
 ];
 
+const ctimeUs = 1_700_000_000_000_001;
+const version = {
+  ...{ name: "f", isDirectory: false, lengthBytes: 1, lastModifiedMs: 2 },
+  ...{ owner: "o", group: "g", mode: 0o644, fingerprint: "v" },
+};
+/** Fields added for ctimes and renewals; never change them. */
+const RENEWAL_COMMANDS: readonly Command[] = [
+  {
+    kind: "syncedWithUfs",
+    ...{ directoryId: 7n as InodeId, childVersion: 0, blockSizeBytes: 1, isListed: false },
+    gone: [],
+    facts: [
+      { ctimeUs, isRenewal: false, ...version },
+      { ctimeUs: undefined, isRenewal: true, ...version },
+    ],
+  },
+  {
+    kind: "intentsResolved",
+    outcomes: [{ ctimeUs, id: 1, refusal: null, ufsFingerprint: "", conflict: null }],
+  },
+];
+
 /** Command added with the end of a restore in one step; never change it. */
 const RESTORED_COMMANDS: readonly Command[] = [
   { kind: "endRestore", nextContainerId: 2 ** 33, refusal: "It was under way" },
@@ -443,6 +466,7 @@ const FILES = [
   [SKIP_FIXTURE, entriesOf(SKIP_COMMANDS)],
   [SUSPEND_FIXTURE, entriesOf(SUSPEND_COMMANDS)],
   [MODES_FIXTURE, entriesOf(MODES_COMMANDS)],
+  [RENEWAL_FIXTURE, entriesOf(RENEWAL_COMMANDS)],
   [SEEN_FIXTURE, entriesOf(SEEN_COMMANDS)],
   [INSTEAD_FIXTURE, entriesOf(INSTEAD_COMMANDS)],
   [TOKENS_FIXTURE, entriesOf(TOKENS_COMMANDS)],

@@ -81,20 +81,32 @@ export type UfsFact = ValueOf<typeof factAttributes> & {
   readonly name: string;
   readonly isDirectory: boolean;
   readonly linkTarget?: Uint8Array | null;
+  /** See store_ctimes.ts. */
+  readonly ctimeUs?: number | undefined;
+  /** The file of its name in `gone` is only renewed; see commands/renewals.ts. */
+  readonly isRenewal?: boolean;
 };
-/** A bool before rules 12. */
-const factKind = oneOf("file", "directory", "symlink");
+/** A bool before rules 12. Since rules 17, a "version" is a file with a ctime or a renewal. */
+const factKind = oneOf("file", "directory", "symlink", "version");
+const factCtime = nullable(uint);
 const fact: Codec<UfsFact> = {
   write(w, value) {
-    const { name, isDirectory, linkTarget } = value;
+    const { name, isDirectory, linkTarget, ctimeUs = null, isRenewal = false } = value;
+    const ofFile = ctimeUs !== null || isRenewal ? "version" : "file";
+    const kind = linkTarget ? "symlink" : isDirectory ? "directory" : ofFile;
     w.text(name);
-    factKind.write(w, linkTarget ? "symlink" : isDirectory ? "directory" : "file");
+    factKind.write(w, kind);
     factAttributes.write(w, value);
     if (linkTarget) w.bytes(linkTarget);
+    if (kind !== "version") return;
+    factCtime.write(w, ctimeUs);
+    bool.write(w, isRenewal);
   },
   read(r) {
     const [name, kind] = [r.text(), factKind.read(r)];
     const plain = { name, isDirectory: kind === "directory", ...factAttributes.read(r) };
+    if (kind === "version")
+      return { ctimeUs: factCtime.read(r) ?? undefined, isRenewal: bool.read(r), ...plain };
     return kind === "symlink" ? { linkTarget: bytes.read(r), ...plain } : plain;
   },
 };
@@ -110,7 +122,10 @@ const outcomeFields = {
   ufsFingerprint: text,
 };
 const intentOutcome = struct(outcomeFields);
-export type IntentOutcome = ValueOf<typeof intentOutcome>;
+export type IntentOutcome = ValueOf<typeof intentOutcome> & { readonly ctimeUs?: number };
+const conflict = nullable(oneOf("stale", "uncertain", "withdrawn"));
+/** For `ctimeUs`, since rules 17, see store_ctimes.ts. No intent has the id 0. */
+const resolution = extended(struct({ ...outcomeFields, conflict }), 0, "ctimeUs", uint);
 
 const newDirectory = struct({
   path,
@@ -294,14 +309,7 @@ const command = union({
    * "stale" at the first attempt, "uncertain" at a later one. "withdrawn": its caller has timed out
    * before the store was asked for any change.
    */
-  intentsResolved: [
-    56,
-    struct({
-      outcomes: list(
-        struct({ ...outcomeFields, conflict: nullable(oneOf("stale", "uncertain", "withdrawn")) }),
-      ),
-    }),
-  ],
+  intentsResolved: [56, struct({ outcomes: list(resolution) })],
   /** The store has deleted these inodes of a tree, and refuses to delete the kept directories. */
   partlyDeleted: [57, struct({ gone: list(inodeId), kept: list(inodeId) })],
   /** The new fingerprints of files whose reserved directory a bucket has moved by copying it. */

@@ -45,6 +45,8 @@ const FIELDS = {
   setMs: [19, attributeTimes],
   /** The directory gets its sticky bit again when it is loaded anew. */
   isStickyInStore: [24, bool],
+  /** See store_ctimes.ts. */
+  ctimeUs: [25, uint],
 } as const;
 
 type Name = keyof typeof FIELDS;

@@ -91,6 +91,8 @@ export const SINCE = {
   surplusBlocks: 17,
   /** Directories get the sticky bit of their store, and a sync restricts modes. */
   storeModes: 17,
+  /** Files have the ctime of their store, and a sync renews those whose bytes may have changed. */
+  renewals: 17,
 
   /** No entry changes. Masters admit no process without a proof, which ends an upgrade. */
   provedCallers: 18,

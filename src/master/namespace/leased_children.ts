@@ -14,7 +14,7 @@ import type { NamespaceParts } from "./namespace_reader.ts";
 type Parts = Pick<NamespaceParts, "state" | "blocks" | "infoOf" | "shown">;
 
 /** Clients get the last of these with each file, and the others not at all. */
-const PLAIN_EXTRAS = new Set(["storedMs", "setMs", "changedMs"]);
+const PLAIN_EXTRAS = new Set(["storedMs", "ctimeUs", "setMs", "changedMs"]);
 
 /** A complete file of one block, without optional attributes. */
 function isPlain(inode: Inode): inode is FileInode {

@@ -24,6 +24,12 @@ export function versionOf({ mtimeMs, size, ino }: Stats): UfsReader["version"] {
   return { fingerprint, formerFingerprints: [], portablePrefix, lengthBytes: size, lastModifiedMs };
 }
 
+/** In microseconds. Undefined unless it is a file with bytes. */
+export function ctimeOf(stats: Stats | null): number | undefined {
+  if (stats === null || !stats.isFile() || stats.size === 0) return undefined;
+  return Math.min(Math.max(1, Math.round(stats.ctimeMs * 1000)), Number.MAX_SAFE_INTEGER);
+}
+
 /**
  * Waits for the end of the write(2) that gave a file its time: it sets that before it copies the
  * bytes, and ordinary reads pass it. A direct read waits for the inode's lock on Linux. At the end

@@ -88,7 +88,7 @@ import {
   shownTarget,
   syncFolder,
 } from "./local_places.ts";
-import { LocalReaders, openFile, versionOf } from "./local_reader.ts";
+import { ctimeOf, LocalReaders, openFile, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
 import { syncPlace } from "./local_sync.ts";
 import { requireWritable } from "./local_unwritable.ts";
@@ -107,6 +107,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly capabilities: Capabilities = {
     paging: this,
     clock: this,
+    ctimes: this,
     root: this,
     disks: this,
     access: this,
@@ -349,7 +350,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     }
     // Devices, sockets and pipes are hidden: clients could not read them.
     if (stats === null || !(stats.isFile() || stats.isDirectory())) return null;
-    return this.#statusOf(path, stats);
+    const [status, ctimeUs] = [await this.#statusOf(path, stats), ctimeOf(stats)];
+    return ctimeUs === undefined ? status : Object.assign(status, { ctimeUs });
+  }
+
+  ctimeUsOf(path: string): Promise<number | undefined> {
+    return this.#inTurn("look at", path, async () => ctimeOf(await this.#stats(this.#check(path))));
   }
 
   list(path: string): Promise<readonly UfsStatus[] | null> {

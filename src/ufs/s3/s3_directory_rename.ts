@@ -327,9 +327,11 @@ export class S3DirectoryRename {
         this.#isSorted &&= isAfter(object.key, former);
         former = object.key;
         const copy = this.#isBegun ? await copies.find(this.#newKeyOf(object.key)) : null;
-        if (copy !== null && (await this.#isCopy(copy, object))) {
+        const proof = copy && (await this.#proofOfCopy(copy, object));
+        if (copy !== null && proof !== null) {
           await this.#mover.finishCopy(object.key, copy);
-          this.#add(object, copy.etag);
+          // A rewrite may have kept the note, so the copy is not reported as the same bytes.
+          this.#add(object, proof === "bytes" ? copy.etag : "");
         }
         // The listing lacks copies that arrive late, and may hide those in another order.
         else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: this.#isBegun });
@@ -483,18 +485,19 @@ export class S3DirectoryRename {
    * Whether an earlier attempt has copied this version. Where a copy gets another etag, it notes
    * that of its original.
    */
-  async #isCopy(copy: ListedKey, listed: ListedKey): Promise<boolean> {
+  async #proofOfCopy(copy: ListedKey, listed: ListedKey): Promise<"bytes" | "note" | null> {
     const { key, etag, lengthBytes } = listed;
-    if (copy.lengthBytes !== lengthBytes) return false;
-    if (copy.etag === etag) return this.#mover.isCopyOf(copy, listed);
+    if (copy.lengthBytes !== lengthBytes) return null;
+    if (copy.etag === etag) return (await this.#mover.isCopyOf(copy, listed)) ? "bytes" : null;
     const [there, original] = await Promise.all([
       this.#bucket.head(copy.key),
       this.#bucket.head(key),
     ]);
-    if (there === null || original?.etag !== etag || !there.notedEtags.includes(etag)) return false;
+    if (there === null || original?.etag !== etag || !there.notedEtags.includes(etag)) return null;
     // Saves reading all that is copied. A note that the original has, too, proves no copy.
     const isInTime = there.formerEtags.includes(etag) && !original.notedEtags.includes(etag);
-    return isInTime || this.#hasSameBytes(there, original, key);
+    if (isInTime) return "note";
+    return (await this.#hasSameBytes(there, original, key)) ? "bytes" : null;
   }
 
   /** Removes the copies that this process has created, if their originals are there. */

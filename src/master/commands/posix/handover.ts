@@ -100,7 +100,7 @@ function restated(names: Handover, moved: FileInode, left: FileInode): [FileInod
   const storedAs = (file: FileInode, { ufsFingerprint, extras }: FileInode) =>
     withExtras<FileInode>(
       { ...file, ufsFingerprint, persistence: "PERSISTED", isInUfs: true },
-      { storedMs: extras?.storedMs },
+      { storedMs: extras?.storedMs, ctimeUs: extras?.ctimeUs },
     );
   return [storedAs(moved, heir), storedAs(left, primary)];
 }

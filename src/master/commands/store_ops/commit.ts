@@ -8,9 +8,10 @@ import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { Command, CommandOf, IntentOutcome } from "../../model/command.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { lastOf } from "../../model/inode_tree.ts";
-import { type HeldEntry, type IntentRow, isMove } from "../../model/intent.ts";
+import { type HeldEntry, type IntentAction, type IntentRow, isMove } from "../../model/intent.ts";
 import { keepRefusal } from "../../model/past_refusals.ts";
 import { reserves } from "../../model/rules.ts";
+import { noteCtime } from "../../model/store_ctimes.ts";
 import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
 import { noteStored } from "../../model/stored_times.ts";
 import {
@@ -61,12 +62,19 @@ function resolveHeld(context: ChangeContext, row: HoldingRow, outcome: Resolutio
     const { action } = row;
     noteDeparture(editor, row.held);
     if (isMove(action)) fileMoved(editor, editor.view.currentId(action.inodeId), outcome);
-    noteStored(editor, isMove(action) ? action.toUfsPath : action.ufsPath, context.timeMs);
+    noteStored(editor, targetPathOf(action), context.timeMs);
+    noteOwnCtime(editor, action, outcome);
   } else if (conflict === "stale" || conflict === "withdrawn") {
     // Nothing has happened, so the same operation may be attempted again.
     replaceResult(editor, row.held.entry, null);
     keepRefusal(editor.transaction, id, { timeMs: context.timeMs, refusal });
   } else drop(context, id, row, refusal);
+}
+
+const targetPathOf = (action: IntentAction) => (isMove(action) ? action.toUfsPath : action.ufsPath);
+
+function noteOwnCtime(editor: NamespaceEditor, action: IntentAction, { ctimeUs }: IntentOutcome) {
+  if (ctimeUs !== undefined) noteCtime(editor, inodeAt(editor.view, targetPathOf(action)), ctimeUs);
 }
 
 /** Whether a delete is meant only for the known versions, and so is done if they were replaced. */
@@ -159,6 +167,7 @@ export function intentsDone(
     const action = rollback.atPresent(id, found.action);
     if (action.kind === "commitFile") fileSettled(context, action, outcome);
     else if (isMove(action) && refusal === null) fileMoved(editor, action.inodeId, outcome);
+    noteOwnCtime(editor, action, outcome);
     if (refusal === null && (action.kind === "makeDirectory" || action.kind === "commitFile"))
       directoriesStored(context, action.ufsPath);
     else if (action.kind === "makeDirectory") directoryNotStored(context, action.ufsPath);

@@ -5,10 +5,10 @@
  */
 import type { InodeId } from "../../../base/common/ids.ts";
 import type { UfsCopy } from "../../../ufs/under_file_system.ts";
+import { permitsSurely } from "../../../ufs/version.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { FACTS_MAX, LINE_MAX } from "../sync/ufs_facts.ts";
-import { isVersionOf } from "./known_version.ts";
 
 type FilesCopied = CommandOf<"filesCopied">;
 
@@ -26,7 +26,7 @@ export class CopiedFiles {
   readonly note = (path: string, { original, fingerprint }: UfsCopy): void => {
     let file = this.#view.inode(this.#directoryId);
     for (const name of path.split("/")) file &&= this.#view.child(file.id, name);
-    if (file?.kind !== "file" || !isVersionOf(file, original)) return;
+    if (file?.kind !== "file" || !permitsSurely([file], original)) return;
     if (file.persistence === "PERSISTED" && file.ufsFingerprint !== fingerprint)
       this.#files.push({ id: file.id, ufsFingerprint: fingerprint.slice(0, LINE_MAX) });
   };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isVersionOf } from "./known_version.ts";
+import { isVersionOf } from "../../../ufs/version.ts";
 
 test("a former fingerprint counts only with the known length", () => {
   const found = { fingerprint: "new", formerFingerprints: ["old"], lengthBytes: 5 };

@@ -8,8 +8,6 @@ import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.
 import { isVersionOf } from "../../../ufs/version.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 
-export { isVersionOf };
-
 /** Asks the store if the status does not tell. @param found the status at the path */
 export async function isVersionAt(
   store: Pick<UnderFileSystem, "open">,

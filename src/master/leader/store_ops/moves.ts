@@ -10,7 +10,7 @@ import { LIST_BATCH } from "../../../base/common/limits.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { nameTaken } from "../../../ufs/under_file_system.ts";
-import { permits } from "../../../ufs/version.ts";
+import { permitsSurely } from "../../../ufs/version.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import {
   type Attempt,
@@ -83,7 +83,7 @@ async function moveFile(attempt: Attempt, action: Move): Promise<string> {
   if (moved === null && !isSuperseded && !(await hasArrived(attempt, action)))
     throw sourceGone(action);
   if (moved?.copy === undefined) return copyOf(attempt, action, isKnown);
-  return permits(source, moved.copy.original) ? moved.copy.fingerprint : "";
+  return permitsSurely(source, moved.copy.original) ? moved.copy.fingerprint : "";
 }
 
 /** Whether a file has its new name already, while the old one is free or has an external file. */
@@ -109,11 +109,11 @@ async function hasArrived(attempt: Attempt, { toUfsPath, source, target }: Move)
   return attempt.mayBeDone || (isBucket(attempt) && found.lengthBytes === source[0]?.lengthBytes);
 }
 
-/** The fingerprint of the copy in a bucket; "" if others have written the file since its load. */
+/** The fingerprint of the copy in a bucket; "" if others may have written the file since. */
 async function copyOf(attempt: Attempt, { toUfsPath, source }: Move, isKnown = false) {
   const found = isBucket(attempt) ? await statusAt(attempt, toUfsPath) : null;
   if (found === null || found.lengthBytes !== source[0]?.lengthBytes) return "";
-  return isKnown || (await isAnyOf(attempt, source, toUfsPath, found)) ? found.fingerprint : "";
+  return isKnown || permitsSurely(source, found) ? found.fingerprint : "";
 }
 
 async function moveDirectory(attempt: Attempt, action: Move): Promise<void> {

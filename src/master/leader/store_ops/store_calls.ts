@@ -18,6 +18,7 @@ import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { CopiedFiles } from "./copied_files.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
 import { move } from "./moves.ts";
+import { ctimeAt, pathToNote } from "./own_ctimes.ts";
 import { identityOf, mayBeNamed, publish } from "./publisher.ts";
 import {
   type Attempt,
@@ -34,6 +35,7 @@ export type StoreOutcome = {
   readonly refusal: RockpoolError | null;
   readonly conflict: "stale" | "uncertain" | "withdrawn" | null;
   readonly ufsFingerprint: string;
+  readonly ctimeUs?: number | undefined;
 };
 
 /**
@@ -55,6 +57,7 @@ export async function execute(
   };
   try {
     if (mayBeDone) await syncPaths(attempt, action);
+    const notedPath = await pathToNote(attempt, action);
     // Drivers confirm right before each delete and rename, which can be withdrawn until then.
     if (action.kind !== "move" && !action.kind.startsWith("remove")) await attempt.confirm();
     const isHeldMove = action.kind === "move" && intent.held !== undefined;
@@ -63,7 +66,8 @@ export async function execute(
       (await carryOut({ onCopiedBelow: copies?.note, ...attempt, confirm }, action, journal)) ?? "";
     for (const command of copies?.commands() ?? []) await journal(command);
     const conflict = attempt.isDropped === true ? "uncertain" : null; // originals may be left
-    return { refusal: null, conflict, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
+    const ctimeUs = notedPath === null ? undefined : await ctimeAt(attempt, notedPath);
+    return { refusal: null, conflict, ufsFingerprint: fingerprint.slice(0, LINE_MAX), ctimeUs };
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")
       return { refusal, conflict: "stale", ufsFingerprint: "" };

@@ -603,11 +603,12 @@ export class UfsIntents {
     const { proposer, world, onEvent, onJournaled } = this.#parts;
     const { signal } = this.#leadership;
     const batch = [...this.#ended].slice(0, OUTCOMES_MAX);
-    const outcomes = batch.map(([{ id }, { refusal, conflict, ufsFingerprint }]) => ({
+    const outcomes = batch.map(([{ id }, { refusal, conflict, ufsFingerprint, ctimeUs }]) => ({
       id,
       refusal: refusal?.message ?? null,
       ufsFingerprint,
       conflict,
+      ...(ctimeUs !== undefined && { ctimeUs }),
     }));
     this.#isJournaling = true;
     try {

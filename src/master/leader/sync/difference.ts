@@ -9,6 +9,7 @@ import { isRestoredAhead } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { isRegularFile } from "../../model/posix/attributes.ts";
+import { SINCE } from "../../model/rules.ts";
 import type { StoreFact } from "./ufs_facts.ts";
 
 /** The answer of a store for one name. */
@@ -20,12 +21,19 @@ export type Finding = {
   readonly onlyAdds?: boolean;
   /** See moved_objects.ts. */
   readonly formerFingerprints?: readonly string[];
+  /** Some servers list another etag than they serve. */
+  readonly servedFingerprint?: string;
   /** The file that it replaces despite its fingerprint; see repeated_uploads.ts. */
   readonly replacedId?: InodeId;
 };
 
 /** A changed file has both parts. Its successor gets a new id, so no worker mixes the versions. */
-export type Difference = { readonly remove?: Inode; readonly add?: UfsFact };
+export type Difference = {
+  readonly remove?: Inode;
+  readonly add?: UfsFact;
+  /** A file that stays, and is renewed or gets its first ctime. */
+  readonly keep?: { readonly file: Inode; readonly fact: UfsFact };
+};
 
 export const NONE: Difference = {};
 
@@ -38,9 +46,10 @@ export function isSettled(view: NamespaceView, inode: Inode): boolean {
 export function differenceOf(
   view: NamespaceView,
   inode: Inode | null,
-  { fact, onlyAdds = false, formerFingerprints = [], replacedId }: Finding,
+  finding: Finding,
   hasOwners: boolean,
 ): Difference {
+  const { fact, onlyAdds = false, formerFingerprints = [], replacedId } = finding;
   if (inode === null) return fact === null ? NONE : { add: fact };
   // Directories merge. Feature level 0 loaded those of buckets without a time.
   if (inode.kind === "directory" && fact?.isDirectory === true)
@@ -51,7 +60,20 @@ export function differenceOf(
   const known = inode.isInUfs ? [inode] : inode.replaces;
   // A listing shows a link of s3fs as a file.
   const isOther = inode.id === replacedId || (Boolean(fact.linkTarget) && isRegularFile(inode));
-  if (!isOther && permits(known, { formerFingerprints, ...fact })) return NONE;
+  const served = finding.servedFingerprint === undefined ? [] : [finding.servedFingerprint];
+  const isSame = permits(known, { formerFingerprints: served, ...fact });
+  if (!isOther && (isSame || permits(known, { formerFingerprints, ...fact })))
+    return renewalOf(view, inode, fact, isSame);
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
+}
+
+/** @param isSame false if only an object's metadata says that it has the known bytes */
+function renewalOf(view: NamespaceView, file: Inode, fact: UfsFact, isSame: boolean): Difference {
+  const { ctimeUs, linkOf, copied } = file.extras ?? {};
+  const hasOtherCtime = fact.ctimeUs !== undefined && fact.ctimeUs !== ctimeUs;
+  if ((isSame && !hasOtherCtime) || view.rules() < SINCE.renewals) return NONE;
+  // A further name has no blocks. Uploads of other names need theirs until they end.
+  if (!file.isInUfs || !isRegularFile(file) || (linkOf ?? copied) !== undefined) return NONE;
+  return { keep: { file, fact: { ...fact, isRenewal: !isSame || ctimeUs !== undefined } } };
 }

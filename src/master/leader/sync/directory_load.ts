@@ -26,14 +26,16 @@ const VALIDATED_CHILDREN_MIN = 100;
 const FAILED_VALIDATIONS_MAX = 3;
 
 /** For a piece without a digest from its driver. Covers all that a sync compares. */
-function digestOf(piece: readonly UfsStatus[]): string {
+function digestOf(piece: readonly UfsStatus[], rules: number): string {
   const lines = piece.map(
-    ({ name, mode, isDirectory, lengthBytes, lastModifiedMs, fingerprint }) =>
+    ({ name, mode, isDirectory, lengthBytes, lastModifiedMs, fingerprint, ctimeUs }) =>
       isDirectory
         ? `${name}/${mode}`
-        : `${name}/${mode}/${lengthBytes}/${lastModifiedMs}/${fingerprint}`,
+        : `${name}/${mode}/${lengthBytes}/${lastModifiedMs}/${fingerprint}/${ctimeUs}`,
   );
-  return createHash("sha256").update(lines.join("\0")).digest("base64");
+  return createHash("sha256")
+    .update(`${rules}\0${lines.join("\0")}`)
+    .digest("base64");
 }
 
 export class DirectoryLoad {
@@ -153,7 +155,7 @@ export class DirectoryLoad {
   async #read(window: Prefetched | null): Promise<boolean> {
     const { directory, observation } = this.#observed;
     const expected = this.#expected?.map(({ digest }) => digest).join();
-    if (window !== null && expected !== undefined && digestOf(window.children) !== expected)
+    if (window !== null && expected !== undefined && this.#digestOf(window.children) !== expected)
       await this.#beginComparing();
     // Some servers omit keys from flat listings, so these remove nothing.
     const shown = new Set(window?.children.map(({ name }) => name));
@@ -170,7 +172,7 @@ export class DirectoryLoad {
     this.#shownCount += piece.length;
     const { failedCount } = this.#reconciler.known.of(this.#observed.id);
     const ofDriver = failedCount < FAILED_VALIDATIONS_MAX ? validator : undefined;
-    if (this.#matches(piece, ofDriver ?? { digest: digestOf(piece) })) return;
+    if (this.#matches(piece, ofDriver ?? { digest: this.#digestOf(piece) })) return;
     if (this.#expected !== undefined) await this.#beginComparing();
     for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);
     if (before !== undefined && this.#isFirst) this.#advance(before);
@@ -181,6 +183,11 @@ export class DirectoryLoad {
     this.#applied = applying.then(() => this.#progress.reach(limit));
     this.#applied.catch(() => {}); // reported at the next await
   };
+
+  /** A new feature level may compare more. */
+  #digestOf(piece: readonly UfsStatus[]): string {
+    return digestOf(piece, this.#parts.state.view.rules());
+  }
 
   /** Notes a piece. @returns whether the namespace is known to agree with it */
   #matches(piece: readonly UfsStatus[], page: PageDigest): boolean {

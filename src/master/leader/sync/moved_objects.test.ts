@@ -60,13 +60,14 @@ test("files in a renamed directory stay the same ones when they have other etags
 async function withMovable() {
   s3.hasEtagsByKey = true;
   s3.put("d/f", "bytes");
-  const { fileSystem, journal, world } = createMaster();
+  const { fileSystem, journal, world, events } = createMaster();
   await fileSystem.setAttribute(root, at("/d/f"), { ...NO_CHANGE, ttlMs: 1e9 });
   const move = (from: string, to: string) =>
     fileSystem.rename(root, at(from), at(to), { isOverwrite: false });
   const isKept = async (path: string) =>
     (await fileSystem.getStatus(root, at(path), { ...STATUS, loadMetadata: "always" })).ttlMs > 0;
-  return { journal, world, move, isKept };
+  const idOf = async (path: string) => (await fileSystem.getStatus(root, at(path), STATUS)).id;
+  return { journal, world, events, move, isKept, idOf };
 }
 
 test("a rewrite right after a directory's move is noticed, though it keeps length and metadata", async () => {
@@ -86,8 +87,9 @@ test("a file keeps its attributes through many moves whose copies tell no former
   assert.equal(await isKept("/d9/f"), true);
 });
 
-test("a copy whose etag has missed the journal is recognized by its metadata", async () => {
-  const { journal, world, move, isKept } = await withMovable();
+test("a copy whose etag has missed the journal keeps its attributes, and is fetched once more", async () => {
+  const { journal, world, move, isKept, idOf } = await withMovable();
+  const formerId = await idOf("/d/f");
   const propose = journal.propose.bind(journal);
   let isLost = false;
   journal.propose = async (payload) => {
@@ -100,6 +102,26 @@ test("a copy whose etag has missed the journal is recognized by its metadata", a
   world.pass(1000);
   await moved;
   assert.equal(await isKept("/e/f"), true);
+  const id = await idOf("/e/f");
+  assert.notEqual(id, formerId);
+  await isKept("/e/f");
+  assert.equal(await idOf("/e/f"), id);
+});
+
+test("so is a copy that others rewrite, with its metadata, before its rename is repeated", async () => {
+  const { world, events, move, isKept, idOf } = await withMovable();
+  const formerId = await idOf("/d/f");
+  s3.put("d/g", "moves");
+  s3.kept.add("d/f");
+  const moved = move("/d", "/e");
+  await until(() => events.some(({ kind }) => kind.startsWith("intent")));
+  const copy = s3.objects.get("e/f") ?? assert.fail();
+  s3.objects.set("e/f", { ...copy, bytes: Buffer.from("BYTES") });
+  s3.kept.clear();
+  world.pass(1000);
+  await moved;
+  assert.equal(await isKept("/e/f"), true);
+  assert.notEqual(await idOf("/e/f"), formerId);
 });
 
 test("a renamed file that others had written in the store counts as changed", async () => {

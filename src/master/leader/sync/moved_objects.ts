@@ -5,7 +5,8 @@
  * object of several parts, and always in Azure. The leader journals those (copied_files.ts), unless
  * the rename was interrupted or made below feature level 12. The copy also notes its former etags,
  * but a listing does not show them. So such a file is asked for once. Without that it would count
- * as replaced, and lose its extended attributes, its TTL and its cached blocks.
+ * as replaced, and lose its extended attributes and its TTL. A rewrite may have kept that note, so
+ * the file is renewed (commands/renewals.ts).
  * @module
  */
 
@@ -40,12 +41,8 @@ export class MovedObjects {
         this.#versions.set(file.id, await directory.store.versionOf(directory.pathOf(name)));
       const version = this.#versions.get(file.id);
       if (version == null) return finding;
-      // Some servers list another etag than they serve.
-      return {
-        name,
-        fact,
-        formerFingerprints: [version.fingerprint, ...(version.formerFingerprints ?? [])],
-      };
+      const { fingerprint: servedFingerprint, formerFingerprints = [] } = version;
+      return { name, fact, servedFingerprint, formerFingerprints };
     };
     const completed: Finding[] = [];
     for (let at = 0; at < findings.length; at += ASKED_AT_ONCE)

@@ -138,7 +138,7 @@ export class Reconciler {
     const restriction = inode && fact && restrictionOf(view, inode, fact.mode);
     if (restriction === null || this.#isMountPoint(observed.directory, name)) return null;
     if (observed.observation.holdsFor(name))
-      return this.#differenceOf(observed, finding) === NONE ? restriction : null;
+      return this.#differenceOf(observed, finding).remove === undefined ? restriction : null;
     observed.observation.isContradicted = true;
     return null;
   }
@@ -231,10 +231,10 @@ export class Reconciler {
     const inode = state.view.existing(directoryId);
     if (inode.kind !== "directory") return null;
     const differences = found.map((finding) => this.#differenceOf(observed, finding));
-    const facts = differences.flatMap(({ add }) => add ?? []);
-    const gone = differences.flatMap(({ remove }) =>
-      remove === undefined ? [] : { id: remove.id, fingerprint: remove.ufsFingerprint },
-    );
+    const facts = differences.flatMap(({ add, keep }) => add ?? keep?.fact ?? []);
+    const gone = differences
+      .flatMap(({ remove, keep }) => remove ?? (keep?.fact.isRenewal === true ? keep.file : []))
+      .map(({ id, ufsFingerprint }) => ({ id, fingerprint: ufsFingerprint }));
     invariant(
       differences.every(({ remove }) => remove === undefined || isSettled(state.view, remove)),
       "a sync removes only inodes on which the store is the authority",

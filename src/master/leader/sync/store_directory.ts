@@ -14,6 +14,7 @@ import { isWithinLimits } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { isUfsWithin, trimUfsUri } from "../../model/mount_table.ts";
+import { SINCE } from "../../model/rules.ts";
 import { mountPointMode, type Sharing, sharingOf } from "../../model/shared_modes.ts";
 import { type GuardedStore, guarded } from "./guarded_store.ts";
 import type { SyncParts } from "./sync_parts.ts";
@@ -28,6 +29,7 @@ export class StoreDirectory {
   readonly isOfObjects: boolean;
   /** Whether the store can seem empty because its folder or disk is missing. */
   readonly canBeMissing: boolean;
+  readonly #hasCtimes: boolean;
   readonly #mount: MountRow;
   readonly #sharing: Sharing;
   readonly #parts: SyncParts;
@@ -41,6 +43,7 @@ export class StoreDirectory {
     this.store = guarded(store, parts.breakerOf(mount.ufsUri));
     this.isOfObjects = OF_OBJECTS.test(store.type);
     this.canBeMissing = store.capabilities.root !== undefined;
+    this.#hasCtimes = store.capabilities.ctimes !== undefined;
     this.#mount = mount;
     this.#sharing = sharingOf(mount, this.isOfObjects);
     this.#parts = parts;
@@ -59,9 +62,11 @@ export class StoreDirectory {
 
   /** Null for a child that the namespace cannot show. */
   factOf(status: UfsStatus): UfsFact | null {
-    const { blockSizeBytes, world } = this.#parts;
+    const { blockSizeBytes, world, state } = this.#parts;
     if (!isWithinLimits(this.path, status.name)) return null;
-    return factOf(status, this.#sharing, { blockSizeBytes, nowMs: clusterMs(world.clock) });
+    const hasCtime = this.#hasCtimes && state.view.rules() >= SINCE.renewals;
+    const nowMs = clusterMs(world.clock);
+    return factOf(status, this.#sharing, { blockSizeBytes, nowMs, hasCtime });
   }
 
   /** The mode that the store gives this directory as a mount point; null if it gives none. */

@@ -61,14 +61,18 @@ export async function reachable(
 /** `isUndated`: the store gives a file no time, so it has that of its observation. */
 export type StoreFact = UfsFact & { readonly isUndated?: true };
 
-/**
- * Null when no path can have the name, or no file the size.
- * @param nowMs time of what its store gives none: times to live count from it
- */
+type Loading = {
+  readonly blockSizeBytes: number;
+  /** The time of what its store gives none: times to live count from it. */
+  readonly nowMs: number;
+  readonly hasCtime?: boolean;
+};
+
+/** Null when no path can have the name, or no file the size. */
 export function factOf(
   status: UfsStatus,
   sharing: Sharing,
-  { blockSizeBytes, nowMs }: { readonly blockSizeBytes: number; readonly nowMs: number },
+  { blockSizeBytes, nowMs, hasCtime = false }: Loading,
 ): StoreFact | null {
   const { name, isDirectory, owner, group, fingerprint } = status;
   const lengthBytes = isDirectory ? 0 : status.lengthBytes;
@@ -86,6 +90,7 @@ export function factOf(
     mode: modeUnder(sharing, status.mode),
     fingerprint: fingerprint.slice(0, LINE_MAX),
     ...(!isDirectory && lastModifiedMs !== modifiedMs && { isUndated: true }),
+    ...(hasCtime && status.ctimeUs !== undefined && { ctimeUs: status.ctimeUs }),
     ...(status.linkTarget && { linkTarget: status.linkTarget }),
   };
 }

@@ -97,7 +97,9 @@ export function mtimeOf(inode: Inode): Instant {
 /** Undefined when they follow from the other fields, as they do for most inodes. */
 export function posixFactsOf(inode: Inode): PosixFacts | undefined {
   const { extras, xattr, modifiedMs, accessedMs } = inode;
-  if ((extras ?? xattr[LINK_XATTR] ?? xattr[TIMES_XATTR]) === undefined) return undefined;
+  // Most files of a directory store have only its ctime, which no client is shown.
+  const isPlain = extras === undefined || Object.keys(extras).every((name) => name === "ctimeUs");
+  if (isPlain && (xattr[LINK_XATTR] ?? xattr[TIMES_XATTR]) === undefined) return undefined;
   const { special, otherNames = [], changedMs = 0, atime } = extras ?? {};
   const linkTarget = linkTargetOf(inode);
   return {
