@@ -20,6 +20,7 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/base/common/errors.ts";
 import { readProcess } from "../../src/base/world/process_table.ts";
+import { ensureClusterKey } from "../../src/network/tls/cluster_key.ts";
 import {
   nodeDir,
   prepareFolders,
@@ -265,7 +266,14 @@ describe("daemons that must not start", () => {
     );
   });
 
+  test("a worker without the cluster key says where to get it", () => {
+    const { status, text } = start("worker", `alluxio.worker.tieredstore.level0.dirs.path=${home}`);
+    assert.equal(status, EXIT.cannotStart, text);
+    assert.match(text, /no cluster key: .*secrets\.key.*Copy that file from a master/);
+  });
+
   test("a port that is taken is named", async () => {
+    ensureClusterKey(join(conf, "security"));
     const server = createServer().listen(0, "0.0.0.0");
     await once(server, "listening");
     const address = server.address();
