@@ -22,11 +22,8 @@ export type ResponseHead = {
   readonly headers: ReadonlyMap<string, string>;
 };
 
-/** The answer whose body is taken: its status, and texts that its headers must contain. */
-export type Expected = {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string>>;
-};
+/** The answers whose body is taken: by status, the texts that their headers must contain. */
+export type Expected = Readonly<Record<number, Readonly<Record<string, string>>>>;
 
 export type WholeAnswer = Pick<ResponseHead, "status" | "headers"> & { readonly body: Buffer };
 
@@ -91,10 +88,9 @@ export class PlacedReader extends AnswerReader {
   protected accepts({ status, isHttp10, headers }: ResponseHead): boolean {
     const isPlain =
       headers.get("content-length") === `${this.#into.length}` && !headers.has("transfer-encoding");
-    const isNamed = Object.entries(this.#expected.headers).every(([name, text]) =>
-      headers.get(name)?.includes(text),
-    );
-    return status === this.#expected.status && !isHttp10 && isPlain && isNamed;
+    const texts = this.#expected[status];
+    if (texts === undefined || isHttp10 || !isPlain) return false;
+    return Object.entries(texts).every(([name, text]) => headers.get(name)?.includes(text));
   }
 
   protected takeBody(bytes: Buffer): Progress {

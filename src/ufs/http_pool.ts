@@ -2,8 +2,10 @@
  * A pool of connections to one origin (http_connection.ts).
  * @module
  */
+
 import { Semaphore } from "../base/world/concurrency.ts";
 import { onAbort } from "../base/world/waiting.ts";
+import type { Expected } from "./http_answers.ts";
 import {
   type Bodies,
   type BulkAnswer,
@@ -19,8 +21,8 @@ export type Outgoing = {
   readonly headers: Readonly<Record<string, string>>;
   readonly signal: AbortSignal | undefined;
   readonly onSend?: () => void;
-  /** Texts that the headers of the answer must contain, or its body is not received. */
-  readonly expects?: Readonly<Record<string, string>>;
+  /** The body of any other answer is not received. Default: 206 for a GET, 200 for a PUT. */
+  readonly expects?: Expected;
 };
 
 export class HttpPool<Connection extends BulkConnection = BulkConnection> {
@@ -54,7 +56,7 @@ export class HttpPool<Connection extends BulkConnection = BulkConnection> {
     const head = requestHead(method, request.target, request.headers);
     if (request.signal?.aborted || head === null) return NO_ANSWER;
     request.onSend?.();
-    const expected = { status, headers: request.expects ?? {} };
+    const expected = request.expects ?? { [status]: {} };
     const call = { head, expected, timeoutMs: this.timeoutMs };
     return this.#use(request.signal, (connection) => connection.run(call, bodies));
   }

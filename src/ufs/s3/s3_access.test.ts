@@ -183,6 +183,23 @@ test("ranges of the pinned version are received in place, also over TLS", async 
   }
 });
 
+test("an answer of 200 is received in place only for a range that is the whole object", async (t) => {
+  const body = randomBytes(5000);
+  const headers = { etag: '"v"', "content-length": body.length };
+  const server = createServer((_, response) => response.writeHead(200, headers).end(body));
+  const bucket = bucketAt(`http://127.0.0.1:${await listen(t, server)}`);
+  for (const [etag, lengthBytes, expected] of [
+    ["v", 5000, 5000],
+    ["v", 6000, 0],
+    ["w", 5000, 0],
+  ] as const) {
+    await bucket.readSmall("first");
+    const [into, pin] = [Buffer.alloc(5000), { lengthBytes, signal: undefined, onRetried() {} }];
+    assert.equal(await bucket.getInto("f", { into, first: 0, etag }, pin), expected);
+    assert.equal(into.equals(body), expected > 0);
+  }
+});
+
 test("HTTP_PROXY gets each plain request with its whole URL", async (t) => {
   process.env["HTTP_PROXY"] = `http://127.0.0.1:${await listen(t, createServer(echo))}`;
   const bucket = bucketAt("http://store.invalid:9000", { isPathStyle: true });

@@ -51,18 +51,20 @@ export class DirectReads {
     const signed = await signedBy(template, read).catch(() => null);
     if (signed === null) return 0;
     const range = `bytes ${span}/${lengthBytes}`;
+    // RFC 9110 lets a server answer a range that covers the whole object with 200.
+    const isWhole = into.length === lengthBytes;
     const accepts = ({ status, isHttp10, headers }: ResponseHead) => {
       if (THROTTLED.includes(status)) onRetried();
       // Each range of a store that answers in chunks, or by HTTP/1.0, would be requested twice.
       if (status === 0 || isHttp10 || (status === 206 && !headers.has("content-length")))
         this.#inPlace.avoid("a range in chunks, or by HTTP/1.0");
-      const isRange = headers.get("content-range") === range;
+      const isRange = status === 200 ? isWhole : headers.get("content-range") === range;
       if (!isRange || bare(headers.get("etag")) !== etag) return false;
       pin.onHeaders?.(headers);
       return true;
     };
     const { target, headers } = signed;
-    const expects = { etag, "content-range": range };
+    const expects = { 206: { etag, "content-range": range }, ...(isWhole && { 200: { etag } }) };
     const request = { target, headers, signal, expects, onSend: this.#onRequest };
     const answer = await template.ranges.get(request, into);
     const count = answer.head !== null && accepts(answer.head) ? answer.count : 0;
