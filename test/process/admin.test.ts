@@ -415,7 +415,10 @@ describe("administration", () => {
       assert.ok((report.parts[part]?.count ?? 0) > 0, text);
       for (const one of Object.values(report.parts)) assert.deepEqual(one.errors, {}, text);
     }
-    await expect("bench wasm --seconds 1", /"wasm": \{\n {6}"count": [1-9]/);
+    await expect(
+      "bench wasm --seconds 1",
+      /"crc32c".*"blockWrite".*"blockRead".*"journalEncode": \{\s*"wasm": \{\s*"count": [1-9]/s,
+    );
     await expect("fs count /rockpool_bench", /\n0 +0 +0 +\n$/);
   });
 

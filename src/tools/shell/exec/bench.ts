@@ -8,7 +8,9 @@
 
 import { randomBytes } from "node:crypto";
 import { availableParallelism, cpus } from "node:os";
+import { isDeepStrictEqual } from "node:util";
 import { RockpoolError } from "../../../base/common/errors.ts";
+import { invariant } from "../../../base/common/invariant.ts";
 import { parseSizeBytes } from "../../../base/common/units.ts";
 import { sleep } from "../../../base/world/waiting.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
@@ -17,6 +19,7 @@ import { type Command, type CommandTable, countOf } from "../core/command.ts";
 import { type Console, EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
 import type { Json } from "../core/output.ts";
 import type { Session } from "../core/session.ts";
+import type { WorkName } from "./kernel_work.ts";
 
 const DIRECTORY = "/rockpool_bench";
 const MIB = 1024 * 1024;
@@ -265,34 +268,36 @@ function command(
   };
 }
 
-/** Measures checksums on this machine, with both kinds of kernels. */
 const wasm: Command = {
   usage: "[--seconds <num>]",
-  summary: "Measures the kernels that check every byte, in WebAssembly and in JavaScript.",
+  summary:
+    "Measures checksums, block I/O and journal encoding on this host, in WebAssembly and in JavaScript.",
   flags: [SECONDS],
   argumentsMin: 0,
   argumentsMax: 0,
   async run(session, given) {
-    const { openKernels } = await import("../../../base/kernels/load.ts");
-    const { seconds } = optionsOf(given, 1);
-    const crc32c: Record<string, Json> = {};
-    const sums = new Set<number>();
-    for (const flavour of ["wasm", "js"] as const) {
-      const kernels = openKernels({ flavour, arenaBytes: 4 * MIB });
-      const { arenaOffset } = kernels;
-      for (let at = 0; at < MIB; at++) kernels.memory[arenaOffset + at] = (at * 31) & 0xff;
-      const options = { seconds, threads: 1, sizeBytes: MIB, path: "" };
-      const measured = await measure(session, options, async () => {
-        sums.add(kernels.crc32cInMemory(arenaOffset, MIB));
-        return MIB;
-      });
-      crc32c[flavour] = reportOf(measured);
+    const { kernelWork } = await import("./kernel_work.ts");
+    const options = optionsOf(given, 1);
+    const work = { wasm: kernelWork("wasm"), js: kernelWork("js") };
+    const parts: Record<string, Json> = {};
+    // A cast, because `Object.keys` widens the names.
+    for (const name of Object.keys(work.wasm) as WorkName[]) {
+      const isSame = isDeepStrictEqual(work.wasm[name].run(), work.js[name].run());
+      invariant(isSame, `both flavours compute the same ${name}`);
+      const reportIn = async (flavour: keyof typeof work) => {
+        const { bytes, run } = work[flavour][name];
+        const act = async () => {
+          run();
+          return bytes;
+        };
+        return reportOf(await measure(session, options, act));
+      };
+      parts[name] = { wasm: await reportIn("wasm"), js: await reportIn("js") };
     }
-    const model = cpus()[0]?.model ?? "unknown";
-    const report = { bench: "wasm", at: new Date().toISOString(), cpu: model, seconds, crc32c };
+    const [at, cpu] = [new Date().toISOString(), cpus()[0]?.model ?? "unknown"];
+    const report = { bench: "wasm", at, cpu, seconds: options.seconds, ...parts };
     await say(session.console, JSON.stringify(report, null, 2));
-    // Both kernels must compute the same checksum.
-    return sums.size === 1 ? EXIT_OK : EXIT_FAILED;
+    return EXIT_OK;
   },
 };
 
