@@ -80,7 +80,10 @@ export function stopsAndStartsAgain(launched: LaunchedCluster): void {
         launched.hosts.path(name, "conf/alluxio-env.sh"),
         'ALLUXIO_MASTER_JAVA_OPTS="-Dalluxio.master.rpc.port=many"\n',
       );
-    const said = await launched.refused("process", "start", "all");
+    // On a master, the command would refuse that value itself.
+    const { exit, stdout, stderr } = await launched.hosts.alluxio("w1", "process", "start", "all");
+    const said = stdout + stderr;
+    assert.equal(exit, 255, said);
     assert.match(said, /^No master is in service: nothing else is started$/m);
     assert.match(said, /^Failed on 3 of 3 hosts: m1, m2, m3$/m);
     assert.match(said, /alluxio\.master\.rpc\.port/);
