@@ -34,6 +34,14 @@ test("crcInTypeScript is the checksum of the kernels, from any seed", async () =
   );
 });
 
+test("a request past the limit is refused without a retry", async () => {
+  const client = cluster().client();
+  for (const length of [300_000, 2_000_000])
+    await assert.rejects(client.status("/".padEnd(length, "a")), failsWith("INVALID_ARGUMENT"));
+  assert.equal(client.counts.retries, 0);
+  client.close();
+});
+
 test("read() finds the leader from a standby that names it, from one that knows none, and past one that is mute", async () => {
   const masters = cluster();
   masters.leader = masters.at(2);

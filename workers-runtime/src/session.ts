@@ -14,6 +14,7 @@ import {
   FRAME,
   type Frame,
   PROTOCOL_VERSION,
+  REQUEST_BYTES_MAX,
 } from "../../src/front_ends/edge/frame.ts";
 import type { EdgeFailure, Hello, Moved, Welcome } from "../../src/front_ends/edge/words.ts";
 import type { Deadline } from "./deadline.ts";
@@ -143,6 +144,9 @@ export class Session {
     { signal, gone }: Deadline,
     begun?: (id: number) => void,
   ): AsyncGenerator<Frame, void, undefined> {
+    const bytes = bytesOf(request);
+    if (bytes.length > REQUEST_BYTES_MAX)
+      throw new EdgeError("INVALID_ARGUMENT", "The request is over 256 KiB");
     const id = ++this.#lastId;
     const call: Call = { frames: [] };
     const wake = () => call.wake?.();
@@ -152,7 +156,7 @@ export class Session {
     this.#listen();
     gone.catch(wake);
     try {
-      this.send(FRAME.request, id, windowBytes, bytesOf(request));
+      this.send(FRAME.request, id, windowBytes, bytes);
       begun?.(id);
       while (!isOver) {
         signal.throwIfAborted();

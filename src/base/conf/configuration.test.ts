@@ -112,6 +112,13 @@ test("createConfiguration() says all that is wrong at once, with the form that i
   );
 });
 
+test("createConfiguration() refuses over 1000 unknown names, but not those of other programs", () => {
+  const many = (root: string) =>
+    Object.fromEntries(Array.from({ length: 1001 }, (_, at) => [`${root}.no.${at}`, "x"]));
+  assert.throws(() => site(many("alluxio")), /1001 properties are unknown, such as alluxio.no.0/);
+  assert.deepEqual(site(many("fs")).warnings, []);
+});
+
 test("createConfiguration() warns of unknown names under its own roots with the nearest known one", () => {
   const { warnings } = site({
     "alluxio.master.hostnme": "m1",

@@ -199,9 +199,25 @@ export function isOurs(name: string): boolean {
   return /^(alluxio|rockpool)\./.test(name);
 }
 
+const isUnknown = (name: string) => isOurs(name) && !isKnownName(name);
+
+/** Each unknown name is compared with all known ones. */
+const UNKNOWN_NAMES_MAX = 1000;
+
+function requireFewUnknown(assignments: readonly Assignment[]): void {
+  const unknown = assignments.filter(({ name }) => isUnknown(name));
+  if (unknown.length > UNKNOWN_NAMES_MAX)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `${unknown.length} properties are unknown, such as ${unknown[0]?.name} (${unknown[0]?.origin})`,
+      `Remove them: at most ${UNKNOWN_NAMES_MAX} are ignored`,
+    );
+}
+
 function collect(layers: readonly Layer[], warnings: string[]): Map<string, Setting> {
   const settings = new Map<string, Setting>();
   for (const { source, assignments } of layers) {
+    requireFewUnknown(assignments);
     const inLayer = new Map<string, { setting: Setting; isAlias: boolean }>();
     for (const { name, value, origin } of assignments) {
       const key = keyOf(name)?.key ?? name;
@@ -214,7 +230,7 @@ function collect(layers: readonly Layer[], warnings: string[]): Map<string, Sett
       }
       if (before !== undefined) warnings.push(...overruled(name, before.setting, setting));
       inLayer.set(key, { setting, isAlias });
-      if (isOurs(name) && !isKnownName(name)) warnings.push(unknownName(name, origin));
+      if (isUnknown(name)) warnings.push(unknownName(name, origin));
     }
     for (const [key, { setting }] of inLayer) {
       const stronger = settings.get(key);

@@ -28,6 +28,8 @@ export class XmlSyntaxError extends Error {
 
 /** More than any request of S3 or any site file has. */
 const DEPTH_MAX = 16;
+/** The largest request of S3 lists 10,000 parts, with up to eight elements each. */
+const ELEMENTS_MAX = 100_000;
 
 /** XML 1.0 forbids references to control characters, but S3 and its clients write them in keys. */
 const CONTROL_REFERENCES: Record<string, string> = {};
@@ -54,6 +56,7 @@ export function parseXml(xml: string): XmlElement {
   };
   const roots: XmlElement[] = [];
   const open: XmlElement[] = [];
+  let count = 0;
   const addText = (text: string) => {
     const element = open.at(-1);
     if (element !== undefined) element.text += text;
@@ -69,6 +72,7 @@ export function parseXml(xml: string): XmlElement {
     const attributes = new Map(Object.entries(tag.attributes));
     const element = { name: tag.name, attributes, children: [], text: "", line: parser.line + 1 };
     (open.at(-1)?.children ?? roots).push(element);
+    if (++count > ELEMENTS_MAX) refuse(`More than ${ELEMENTS_MAX} elements`);
     if (roots.length > 1) refuse("A second root element");
     if (open.push(element) > DEPTH_MAX) refuse(`More than ${DEPTH_MAX} nested elements`);
   };

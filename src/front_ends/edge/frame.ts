@@ -31,6 +31,8 @@ export const HEADER_BYTES = 16;
 export const SEALED_HEADER_BYTES = 12;
 /** Maximum payload of every frame. */
 export const PAYLOAD_BYTES_MAX = 1024 * 1024;
+/** Maximum payload of a REQUEST. */
+export const REQUEST_BYTES_MAX = 256 * 1024;
 export const LAST = 1;
 
 /** Numbers never change their meaning. */

@@ -15,6 +15,7 @@ import {
   type Frame,
   PAYLOAD_BYTES_MAX,
   PROTOCOL_VERSION,
+  REQUEST_BYTES_MAX,
 } from "./frame.ts";
 import { FIRST_UPLOAD_BYTES, type MemoryBudget, type Release } from "./memory_budget.ts";
 import { serveRequest } from "./operations.ts";
@@ -40,7 +41,6 @@ const FRAME_BYTES_MIN = 64 * 1024;
  * when half of it is used.
  */
 const WINDOW_BYTES_MIN = 2 * FRAME_BYTES_MIN;
-const REQUEST_BYTES_MAX = 256 * 1024;
 const HELLO_MS = 10_000;
 
 export type Identity = {
@@ -311,7 +311,12 @@ export class EdgeSession {
     try {
       if (this.#runningCount >= limits.requestsMax + limits.watchesMax)
         throw tooMany(`more than ${limits.requestsMax} requests at once`);
-      if (payload.length > REQUEST_BYTES_MAX) throw tooMany(`a request of ${payload.length} bytes`);
+      if (payload.length > REQUEST_BYTES_MAX)
+        throw new RockpoolError(
+          "INVALID_ARGUMENT",
+          `The request has ${payload.length} bytes`,
+          `Send at most ${REQUEST_BYTES_MAX}`,
+        );
       const request = parseRequest(payload);
       const isStream = request.op === "read" || request.op === "readMany";
       if (isStream && argument < WINDOW_BYTES_MIN)

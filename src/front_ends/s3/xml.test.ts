@@ -43,6 +43,7 @@ test("parseRequestXml() refuses what is no document, and every definition of ent
     '<a><!DOCTYPE a [<!ENTITY b "c">]></a>',
     '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>',
     `${"<a>".repeat(100)}${"</a>".repeat(100)}`,
+    `<a>${"<b/>".repeat(100_000)}</a>`,
   ])
     assert.throws(() => parseRequestXml(text), { code: "MalformedXML" }, text);
 });

@@ -44,6 +44,7 @@ import {
 } from "./ports.ts";
 import { whileAwaited } from "./recent_calls.ts";
 import {
+  accountFromWire,
   attributesFromWire,
   blockIdFromWire,
   blockLengthFromWire,
@@ -529,8 +530,8 @@ function attributesOf(options: SetAttributePOptions | undefined): SetAttributeOp
   const { ttl, ttlAction: action } = options?.commonOptions ?? {};
   return {
     isRecursive: options?.recursive ?? false,
-    owner: options?.owner ?? null,
-    group: options?.group ?? null,
+    owner: accountFromWire(options?.owner) ?? null,
+    group: accountFromWire(options?.group) ?? null,
     mode: options?.mode === undefined ? null : modeFromWire(options.mode) & 0o777,
     isPinned: options?.pinned ?? null,
     ...(options?.pinned === true && options.pinnedMedia.length > 0

@@ -13,7 +13,7 @@ import type { Call, FileInfo } from "../model/api.ts";
 import type { Special } from "../model/posix/codecs.ts";
 import { isThrough, ttlOf } from "./file_system.ts";
 import { callOf, leaderChange, type MasterServicePorts } from "./ports.ts";
-import { fileInfoToWire, instantFromWire, timesFromWire } from "./wire_codec.ts";
+import { accountFromWire, fileInfoToWire, instantFromWire, timesFromWire } from "./wire_codec.ts";
 
 const MODE_BITS = 0o7777;
 
@@ -37,8 +37,8 @@ export function posixService(ports: MasterServicePorts): ServiceTable {
         const call = await callOf(ports, context, request.options?.commonOptions);
         const attributes = {
           mode: request.mode === undefined ? undefined : request.mode & MODE_BITS,
-          owner: request.owner,
-          group: request.group,
+          owner: accountFromWire(request.owner),
+          group: accountFromWire(request.group),
           atime: timeOf(request.atime),
           mtime: timeOf(request.mtime),
           madeMs: timesFromWire(request.madeMs),

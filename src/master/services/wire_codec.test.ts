@@ -7,6 +7,7 @@ import { WorkerNetAddress as WireAddress } from "../../network/proto/gen/common.
 import { LoadMetadataPType } from "../../network/proto/gen/file_system_master.ts";
 import { modeFromWire, modeToWire } from "../../network/rpc/wire_mode.ts";
 import {
+  accountFromWire,
   addressFromWire,
   addressToWire,
   loadMetadataFromWire,
@@ -19,6 +20,11 @@ import {
 test("modes are converted to messages and back", () => {
   for (let mode = 0; mode <= 0o777; mode++) assert.equal(modeFromWire(modeToWire(mode)), mode);
   assert.deepEqual(modeToWire(0o750), { ownerBits: 8, groupBits: 6, otherBits: 1 });
+});
+
+test("the name of an owner has at most 255 bytes", () => {
+  for (const name of [undefined, "a".repeat(255)]) assert.equal(accountFromWire(name), name);
+  assert.throws(() => accountFromWire("ä".repeat(128)), { status: "INVALID_ARGUMENT" });
 });
 
 test("addresses are converted to messages and back, with a node tier if they have none", async () => {

@@ -11,7 +11,7 @@
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { TtlAction, WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../base/common/ids.ts";
-import { XATTR_BYTES_MAX } from "../../base/common/limits.ts";
+import { NAME_BYTES_MAX, XATTR_BYTES_MAX } from "../../base/common/limits.ts";
 import { parsePath } from "../../base/common/path.ts";
 import type { AttributeTimes, Instant, NewAttributes } from "../../base/common/posix.ts";
 import { serialOf } from "../../base/common/revisions.ts";
@@ -380,4 +380,15 @@ export function attributesFromWire({ mode, atime, mtime, ...names }: NewAttribut
     atime: atime && instantFromWire(atime),
     mtime: mtime && instantFromWire(mtime),
   };
+}
+
+/** The name of a new owner or group. */
+export function accountFromWire(name: string | undefined): string | undefined {
+  const bytes = Buffer.byteLength(name ?? "");
+  if (bytes <= NAME_BYTES_MAX) return name;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `The name of an owner or group has ${bytes} bytes`,
+    `Use at most ${NAME_BYTES_MAX}`,
+  );
 }
