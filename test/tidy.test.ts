@@ -76,7 +76,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     ...BASE,
     ...["client", "s3", "edge", "fuse", "local", "processes", "launch", "shell/core"],
   ],
-  "shell/exec": [...BASE, "client", "local", "processes", "ufs", "shell"],
+  "shell/exec": [...BASE, "client", "local", "processes", "ufs", "journal", "shell"],
   "shell/journal": [...BASE, "raft", "journal", "ufs", "ufs_journal", "master", "shell/core"],
   shell: [...BASE, "local", "shell"],
   launch: BASE,

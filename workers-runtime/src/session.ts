@@ -144,9 +144,6 @@ export class Session {
     { signal, gone }: Deadline,
     begun?: (id: number) => void,
   ): AsyncGenerator<Frame, void, undefined> {
-    const bytes = bytesOf(request);
-    if (bytes.length > REQUEST_BYTES_MAX)
-      throw new EdgeError("INVALID_ARGUMENT", "The request is over 256 KiB");
     const id = ++this.#lastId;
     const call: Call = { frames: [] };
     const wake = () => call.wake?.();
@@ -156,7 +153,13 @@ export class Session {
     this.#listen();
     gone.catch(wake);
     try {
-      this.send(FRAME.request, id, windowBytes, bytes);
+      // The master refuses one byte too many with a message, and a frame too long without one.
+      this.send(
+        FRAME.request,
+        id,
+        windowBytes,
+        bytesOf(request).subarray(0, REQUEST_BYTES_MAX + 1),
+      );
       begun?.(id);
       while (!isOver) {
         signal.throwIfAborted();

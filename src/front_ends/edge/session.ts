@@ -314,8 +314,8 @@ export class EdgeSession {
       if (payload.length > REQUEST_BYTES_MAX)
         throw new RockpoolError(
           "INVALID_ARGUMENT",
-          `The request has ${payload.length} bytes`,
-          `Send at most ${REQUEST_BYTES_MAX}`,
+          `The request has more than ${REQUEST_BYTES_MAX} bytes`,
+          "Send fewer ranges or headers at once",
         );
       const request = parseRequest(payload);
       const isStream = request.op === "read" || request.op === "readMany";
