@@ -200,8 +200,8 @@ export const BLIND_BUGS = [
     name: "listingDigestOmitsVersion",
     area: "freshness",
     file: "src/master/leader/sync/directory_load.ts",
-    find: "lastModifiedMs, fingerprint })",
-    replace: "a: lastModifiedMs, b: fingerprint })",
+    find: "lastModifiedMs, fingerprint, ctimeUs })",
+    replace: "a: lastModifiedMs, b: fingerprint, c: ctimeUs })",
     effect:
       "A sync by listing misses an external rewrite of the same length, so the old bytes are still served.",
   },

@@ -414,8 +414,8 @@ export const PLANTED_BUGS = [
     fix: "2fb6f572",
     plot: "storing",
     seed: 1,
-    file: "src/master/leader/writes/block_uploads.ts",
-    find: "upload.begun.map((begun) => [begun.uploadId, begun])",
-    replace: "[]",
+    file: "src/master/leader/writes/open_uploads.ts",
+    find: "void this.discard(ufsPath, upload);",
+    replace: "",
   },
 ];

@@ -84,7 +84,7 @@ const substitutes = {
 /** Limits of the product, lowered so that small files and short waits stand for large and long ones. */
 const SCALED = [
   ["src/worker/health/link_probe.ts", "REPLY_BYTES_MAX", 256],
-  ["src/base/common/staging.ts", "INLINE_BYTES_MAX", 1024],
+  ["src/base/common/staging.ts", "STREAMED_HELD_BYTES_MAX", 1024],
   ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],

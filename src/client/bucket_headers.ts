@@ -27,8 +27,14 @@ export class BucketHeaders {
     this.#context = context;
   }
 
-  /** @param how `isExact`: also `x-amz-tagging`; known ones serve only if the bucket is silent */
-  async get(status: FileStatus, how: { readonly isExact: boolean }): Promise<ObjectHeaders> {
+  /**
+   * @param how `isExact`: also `x-amz-tagging`; known ones serve only if the bucket is silent.
+   * `isOptional`: if none are known then, there are none.
+   */
+  async get(
+    status: FileStatus,
+    how: { readonly isExact: boolean; readonly isOptional?: boolean },
+  ): Promise<ObjectHeaders> {
     return (await this.#call(GetHeaders, { ...this.#fileOf(status), ...how })).headers;
   }
 

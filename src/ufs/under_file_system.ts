@@ -92,15 +92,25 @@ export type UfsStaging = {
   /** Called after `target`. */
   readonly headers?: () => NewHeaders | undefined;
   readonly encryption?: UfsEncryption | undefined;
-  /** The caller sends a small object itself, so that may be larger than one in a receipt. */
-  readonly isHeld?: boolean;
+  /** An object up to this size stays in memory, for a single PUT. */
+  readonly heldBytesMax: number;
   /** A writer waits for it, so its requests are repeated while the store is away. */
   readonly outlastsOutage?: boolean | undefined;
-  /** Called when an upload that is bound to its target has begun. It has no parts yet. */
-  readonly onBegun?: ((upload: StagedUpload) => void) | undefined;
+  /** For an upload that is bound to its target. */
+  readonly begin?: BeginUpload | undefined;
   /** Fails an upload that is bound to its target, and no other. */
   readonly obsolete?: AbortSignal | undefined;
 };
+
+/** The first request of a multipart upload. */
+export type UploadOrder = Pick<UfsStaging, "key"> & {
+  readonly path: string;
+  readonly headers: ObjectHeaders;
+  readonly encryption?: ServerEncryption | undefined;
+};
+
+/** Has another process send that request. @returns the upload's id; null: it cannot */
+export type BeginUpload = (order: UploadOrder, signal: AbortSignal) => Promise<string | null>;
 
 export type UfsEncryption = {
   readonly asked: ServerEncryption;
@@ -447,6 +457,8 @@ export interface Objects {
   publish(staged: Publishable | null, path: string, options: UfsPublishing): Promise<string | null>;
   /** Sends the request of a `HeldObject`, once. @returns the etag; "" if the store tells none */
   put(order: PutOrder, bytes: Uint8Array, key: string, signal: AbortSignal): Promise<string>;
+  /** Serves a `BeginUpload`. */
+  begin(order: UploadOrder): Promise<string>;
   discard(upload: StagedUpload): Promise<void>;
   /**
    * Like `open`, without a request: each read has the version as its condition, and fails unless

@@ -70,8 +70,8 @@ import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { prefetchTable } from "./streams/prefetch_service.ts";
-import { Receipts } from "./streams/receipts.ts";
 import { StoreFiles } from "./streams/store_files.ts";
+import { StreamedObjects } from "./streams/streamed_objects.ts";
 
 export type WorkerOptions = {
   /** Host name under which clients and masters reach this worker. */
@@ -310,9 +310,10 @@ async function open(
   const leader = new Leader({ calls: leaderCalls, store, confirm, address: () => address });
   const mounts = new Mounts(leader, deps.ufs, world);
   const peers = new Peers(options.credentials);
+  const streamed = new StreamedObjects(clock);
   const drain = new Drain({
     blockCount: () => store.blockCount,
-    ...{ calls: leaderCalls, world, counters, confirm, onEvent },
+    ...{ calls: leaderCalls, world, counters, streamed, confirm, onEvent },
     workerId: () => sync?.workerId ?? null,
     mayHoldOnlyReplicas: () => store.mayHoldOnlyReplicas,
   });
@@ -329,7 +330,7 @@ async function open(
     leaderCalls,
     clock,
     usage,
-    receipts: new Receipts(),
+    streamed,
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);
@@ -411,12 +412,11 @@ async function open(
     dataPort: address.dataPort ?? 0,
   });
   server.addService(
-    workerControlTable(
-      { persister, mounts, clock, timers },
-      standing,
-      { store, peers, place },
-      shared.receipts,
-    ),
+    workerControlTable({ persister, streamed, mounts, clock, timers }, standing, {
+      store,
+      peers,
+      place,
+    }),
   );
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);

@@ -339,6 +339,7 @@ export async function startMaster(
       otherNames: () => [],
     },
     resume: async () => false,
+    uploads: { begin: async () => ({ uploadId: "upload" }) },
     storeChanges: { list: () => [], pendingCount: 0, settle: async (ids) => ids },
     unpersisted: { list: () => [], retry: () => {} },
     loadJobs: {

@@ -99,6 +99,7 @@ function requestFor(name: string, { path, blockId }: File, caller: string): unkn
     DecommissionWorker: { workerHostname: "localhost" },
     RemoveDisabledWorker: { workerHostname: "localhost" },
     GetTransferLeaderMessage: { transferId: "none" },
+    BeginUpload: { fileId, ufsPath: "/none", path, key: "" },
     Drain: { workerId: 1n, persists: false },
     GetGrantKey: { user: "nobody" },
     GetOverwritten: { fileId },

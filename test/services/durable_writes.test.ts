@@ -230,18 +230,59 @@ describe("writes to a bucket", { skip: reasonNotToMount() || !canRunMinio() }, (
     test("after the loss of the worker and its cache", async () => {
       const out = await begin("lost");
       const failed = assert.rejects(finished(out));
-      // Until the worker has passed the upload's id on, only a lifecycle rule can end it.
-      const [{ Key, UploadId } = {}] = await uploadsOf("lost");
-      await mounted.cluster.until("a part is stored", async () => {
-        const { Parts = [] } = await minio.client.listParts({ Bucket, Key, UploadId });
-        return Parts.length > 0;
-      });
       await rebootWorker();
       out.end();
       await failed;
       await untilUploads("lost", 0);
       assert.equal(await mounted.files.exists("/b/lost"), false);
     });
+
+    test("after the loss of the worker while the uploads begin, and those of others stay", async () => {
+      const types = ["DEFAULT", "THROUGH", "ASYNC_THROUGH"] as const;
+      const keys = types.map((type) => `beginning-${type}`);
+      const theirs = await Promise.all(
+        keys.map((Key) => minio.client.createMultipartUpload({ Bucket, Key })),
+      );
+      const { promise: rebooted, resolve } = Promise.withResolvers<boolean>();
+      const [begun, aborted] = [new Set<string>(), new Set<string>()];
+      proxy.passes = async ({ method, url = "" }) => {
+        const key = keys.find((one) => url.includes(one)) ?? "";
+        if (method === "DELETE" && url.includes("uploadId")) aborted.add(key);
+        return method === "POST" && url.includes("?uploads") ? begun.add(key) && rebooted : true;
+      };
+      const outs = await Promise.all(
+        types.map((type, at) =>
+          mounted.files.createFile(`/b/${keys[at]}`, {
+            blockSizeBytes: BLOCK_BYTES,
+            ...(type !== "DEFAULT" && { writeType: type }),
+          }),
+        ),
+      );
+      for (const out of outs) out.on("error", () => {}).write(LONG);
+      await finished(outs[2]?.end() ?? assert.fail());
+      await mounted.cluster.until("all uploads begin", () => begun.size === keys.length);
+      await rebootWorker();
+      resolve(true);
+      for (const out of outs) out.destroy();
+      await mounted.files.delete(`/b/${keys[2]}`);
+      await mounted.cluster.until("all are aborted", () => aborted.size === keys.length);
+      for (const [at, key] of keys.entries()) {
+        await untilUploads(key, 1);
+        assert.equal((await uploadsOf(key))[0]?.UploadId, theirs[at]?.UploadId);
+      }
+    });
+  });
+
+  test("a small stream is stored by its worker, and is sent again if that is lost", async () => {
+    let putCount = 0;
+    proxy.passes = ({ method }) =>
+      method === "PUT" && ++putCount === 1 ? new Promise(() => {}) : Promise.resolve(true);
+    const written = mounted.files.writeFile("/b/streamed", SMALL, { writeType: "THROUGH" });
+    await mounted.cluster.until("it is sent", () => putCount === 1);
+    await rebootWorker();
+    await written;
+    assert.ok(await has("streamed", SMALL));
+    assert.equal(putCount, 2);
   });
 
   describe("by Alluxio's client", { skip: java.kind === "missing" }, () => {

@@ -5,6 +5,7 @@
  * as the `contentHash` of the write, which Alluxio's client forwards unread:
  * ```
  * "staged:" base64(u8 version (1), file id, length, staged bytes)
+ * "held:"   the same, for an object that its worker holds. Older clients pass this on unread.
  * ```
  * @module
  */
@@ -13,25 +14,41 @@ import { bytes, i64, list, row, struct, text, uint, union, type ValueOf } from "
 import { RockpoolError } from "./errors.ts";
 import type { InodeId } from "./ids.ts";
 
-/** Objects up to this size travel in their receipt, and cost the store a single PUT. */
-export const INLINE_BYTES_MAX = 1024 * 1024;
+/** A worker holds a streamed object up to this size, which costs the store a single PUT. */
+export const STREAMED_HELD_BYTES_MAX = 1024 * 1024;
 
 /** A complete file under the staging name. */
 const file = struct({ fingerprint: text });
 /** A multipart upload that lacks only its completion. It is bound to a path within the store. */
 const upload = struct({ path: text, uploadId: text, etags: list(text) });
 
-const staged = union({ file: [1, file], upload: [2, upload], inline: [3, struct({ bytes })] });
-export type Staged = ValueOf<typeof staged>;
+/** In a receipt only if it is empty, or if a process of the last release takes part. */
+const inline = struct({ bytes });
+/** An object in the memory of a worker. */
+const held = struct({ workerId: i64 });
+
+const staged = union({
+  file: [1, file],
+  upload: [2, upload],
+  inline: [3, inline],
+  held: [4, held],
+});
+export type Staged = Exclude<ValueOf<typeof staged>, { kind: "held" }>;
 export type StagedUpload = Extract<Staged, { kind: "upload" }>;
 export type StagedObject = Exclude<Staged, { kind: "file" }>;
 
-/** The same for the journal, which holds no file contents. */
+/** The same for the journal, which holds no file contents. A held object counts as inline. */
 export const stagedReference = union({
   file: [1, file],
   upload: [2, upload],
   inline: [3, struct({})],
 });
+
+export function referenceTo(
+  bytes: Staged | { readonly kind: "held" },
+): ValueOf<typeof stagedReference> {
+  return bytes.kind === "file" || bytes.kind === "upload" ? bytes : { kind: "inline" };
+}
 
 export interface StagingWriter {
   /**
@@ -64,19 +81,23 @@ export function parseStagingPath(path: string): StagingName | null {
   return key === undefined || id === undefined ? null : { key, fileId: BigInt(id) as InodeId };
 }
 
-const RECEIPT_PREFIX = "staged:";
+const RECEIPT_PREFIX = /^(staged|held):/;
 const receiptRow = row(struct({ fileId: i64, lengthBytes: uint, staged }));
 export type Receipt = ReturnType<typeof receiptRow.decode>;
 
 export function encodeReceipt(receipt: Receipt): string {
-  return RECEIPT_PREFIX + Buffer.from(receiptRow.encode(receipt)).toString("base64");
+  const prefix = receipt.staged.kind === "held" ? "held" : "staged";
+  return `${prefix}:${Buffer.from(receiptRow.encode(receipt)).toString("base64")}`;
 }
+
+/** Whether the bytes of a receipt are lost with its worker. */
+export const isHeldReceipt = (contentHash: string): boolean => contentHash.startsWith("held:");
 
 /** @returns null for a plain fingerprint, which workers before leases send */
 export function decodeReceipt(contentHash: string): Receipt | null {
-  if (!contentHash.startsWith(RECEIPT_PREFIX)) return null;
+  if (!RECEIPT_PREFIX.test(contentHash)) return null;
   try {
-    return receiptRow.decode(Buffer.from(contentHash.slice(RECEIPT_PREFIX.length), "base64"));
+    return receiptRow.decode(Buffer.from(contentHash.replace(RECEIPT_PREFIX, ""), "base64"));
   } catch (cause) {
     if (!(cause instanceof DecodeError)) throw cause;
     const remedy = "Pass the worker's content hash on unchanged";

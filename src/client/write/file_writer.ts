@@ -177,6 +177,10 @@ export class FileWriter {
     return this.#ufs === null && this.#writeType !== "MUST_CACHE";
   }
 
+  get #mayResend(): boolean {
+    return this.#ufs?.mayResend ?? this.#isStoredFromBlocks;
+  }
+
   get lengthBytes(): number {
     return this.#lengthBytes;
   }
@@ -232,7 +236,7 @@ export class FileWriter {
   /** Like `sendRest`, when no bytes follow. */
   sendLast(): Promise<void> {
     const isSmall = this.#sentBytes === 0 && this.#sealed === null && this.#storesBlocks;
-    // A stream would pass a small file on to the leader.
+    // Its block serves the store, too.
     if (isSmall) this.#doWithoutStream();
     return this.sendRest(isSmall && this.#ufs === null);
   }
@@ -372,6 +376,7 @@ export class FileWriter {
     await this.#sealed?.catch((error: unknown) => {
       if (this.#ufs === null || !isRockpoolError(error)) throw error;
     });
+    this.#ufs?.forget();
     const receipt = this.#ufs?.contentHash ?? "";
     const keptBytes = Math.min(this.#lengthBytes, this.#cachedBytesMax);
     return {
@@ -389,7 +394,7 @@ export class FileWriter {
       delayMs: (attempt: number) => backoffMs(attempt, RETRY),
       signal: this.#cancelled.signal,
       retryIf: async (error: unknown) => {
-        if (this.#ufs !== null || !hasReason(error, "RESEND")) return false;
+        if (!this.#mayResend || !hasReason(error, "RESEND")) return false;
         failingSinceMs ??= performance.now();
         await this.#afterFailedUpload(error, failingSinceMs);
         return true;
@@ -397,6 +402,7 @@ export class FileWriter {
     };
     const status = await retry(retries, () => this.#publish(publication));
     this.#releaseOnlyChunk();
+    this.#ufs?.forget();
     if (this.#fewestCount < this.#copyCount)
       warnOfFewerCopies(publication.path ?? this.#file.path, this.#fewestCount, this.#copyCount);
     return status;
@@ -410,7 +416,7 @@ export class FileWriter {
       ufsLengthBytes: this.#ufs === null ? null : this.#lengthBytes,
       isAsyncPersist: this.#isStoredFromBlocks && persistWaitMs >= 0,
       isThrough: isThrough && !isWriteBack,
-      mayResend: this.#isStoredFromBlocks,
+      mayResend: this.#mayResend,
       persistWaitMs,
       contentHash: this.#ufs?.contentHash ?? "",
       lastBlock: this.#lastBlock,
@@ -423,11 +429,12 @@ export class FileWriter {
   }
 
   /**
-   * A file of one chunk is streamed to any worker instead. Another one waits for its workers.
+   * A file of one chunk is streamed to any worker instead, and so is a small stream again. Another
+   * file waits for its workers.
    * @throws RockpoolError DATA_LOSS when a block is gone; UNAVAILABLE when the time is over
    */
   async #afterFailedUpload(cause: unknown, sinceMs: number): Promise<void> {
-    if (this.#onlyChunk !== null) {
+    if (this.#ufs === null && this.#onlyChunk !== null) {
       mark("write.streamedInstead");
       this.#lastBlockWorkerId = null;
       this.#ufs = this.#newStream();
@@ -436,8 +443,9 @@ export class FileWriter {
     }
     await this.#requireBlocks();
     const leftMs = sinceMs + this.#context.timeouts.writeRetryMs - performance.now();
-    if (leftMs > 0) return this.#context.onRetry?.(cause, Date.now() + leftMs);
-    throw outage(cause);
+    if (leftMs <= 0) throw outage(cause);
+    this.#context.onRetry?.(cause, Date.now() + leftMs);
+    await this.#ufs?.resend(cause).catch(notUploaded);
   }
 
   #releaseOnlyChunk(): void {

@@ -4,13 +4,13 @@
  * @module
  */
 import { isRockpoolError } from "../../base/common/errors.ts";
-import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
+import { STREAMED_HELD_BYTES_MAX } from "../../base/common/staging.ts";
 import type { CreateFileOptions } from "../options.ts";
 
 export type LeaseOptions = Pick<CreateFileOptions, "replay">;
 
 /** Writers buffer so much. A write-through must leave no multipart upload when it starts over. */
-const SMALL_BYTES_MAX = Math.min(64 * 1024, INLINE_BYTES_MAX);
+const SMALL_BYTES_MAX = Math.min(64 * 1024, STREAMED_HELD_BYTES_MAX);
 
 export const isSmallFile = (lengthBytes: number): boolean => lengthBytes <= SMALL_BYTES_MAX;
 

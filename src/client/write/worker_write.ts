@@ -17,6 +17,7 @@ import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import { isFullStore } from "../../base/common/full_store.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { isQuotaExceeded } from "../../base/common/quota_error.ts";
+import { isHeldReceipt } from "../../base/common/staging.ts";
 import { sleep, throwIfAborted, within } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import {
@@ -292,28 +293,34 @@ export class PlacedWrite {
     this.#isWithFile = isWithFile;
     try {
       const stream = this.#stream ?? (await this.#replayAnywhere(null, false));
-      try {
-        await this.#unlessSilent(stream.close(isWithFile));
-      } catch (error) {
-        this.#isRepeat = true;
-        await this.#replayAnywhere(error, true);
-      }
+      await this.#unlessSilent(stream.close(isWithFile)).catch((error) => this.resend(error));
     } finally {
-      this.#forget();
+      if (!isHeldReceipt(this.contentHash)) this.forget();
     }
+  }
+
+  /** Whether only the memory of its worker has a closed file, which can be sent again. */
+  get mayResend(): boolean {
+    return this.#replay !== null && isHeldReceipt(this.contentHash);
+  }
+
+  /** Sends and closes it again, at another worker if there is one. */
+  async resend(failure: unknown): Promise<void> {
+    this.#isRepeat = true;
+    await this.#replayAnywhere(failure, true);
   }
 
   cancel(): void {
     this.#isCancelled = true;
     this.#stream?.cancel();
-    this.#forget();
+    this.forget();
   }
 
   #keep(message: WriteMessageInit, chunk: Chunk | null): void {
     if (this.#replay === null) return;
     const isFree = chunk === null || this.#lengthBytes <= REPLAY_FREE_BYTES;
     if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(this.#replayMemory))) {
-      this.#forget();
+      this.forget();
       return;
     }
     if (!isFree) this.#counted.push(chunk);
@@ -321,7 +328,7 @@ export class PlacedWrite {
   }
 
   /** Drops the kept bytes. From now on the write fails if its worker is lost. */
-  #forget(): void {
+  forget(): void {
     for (const { payload } of this.#replay?.splice(0) ?? []) payload?.release();
     this.#replay = null;
     for (const chunk of this.#counted.splice(0)) chunk.forget(this.#replayMemory);

@@ -91,6 +91,7 @@ function servicePorts(
     posix: namespace.posix,
     blocks,
     edits: namespace.edits,
+    uploads: namespace.openUploads,
     storeChanges: namespace.storeChanges,
     resume: () => namespace.suspension.resume(),
     unpersisted: {

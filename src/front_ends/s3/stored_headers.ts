@@ -14,12 +14,9 @@ import {
   TAGGING,
 } from "../../base/common/object_headers.ts";
 import type { HeaderCache } from "../../base/world/header_cache.ts";
-import { orTimeout } from "../../base/world/waiting.ts";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { ATTRIBUTE, decodeAttributes, type ObjectAttributes } from "./attributes.ts";
-
-const TAGS_WAIT_MS = 3000;
 
 export const isInBucket = ({ isDirectory, ufsPath }: FileStatus) =>
   !isDirectory && keepsHeaders(ufsPath);
@@ -54,8 +51,8 @@ const tagsIn = (tagging: string | undefined) => Object.fromEntries(new URLSearch
 /** Others may tag an object without changing its version. Null when its bucket does not tell. */
 async function currentTags(files: FileSystem, status: FileStatus) {
   if (!isInBucket(status) || !status.isPersisted) return null;
-  const asked = files.bucketHeaders.get(status, { isExact: true }).catch(ignoring());
-  const tagging = (await orTimeout(asked, TAGS_WAIT_MS))?.get(TAGGING);
+  const asked = files.bucketHeaders.get(status, { isExact: true, isOptional: true });
+  const tagging = (await asked.catch(ignoring()))?.get(TAGGING);
   return tagging === undefined ? null : tagsIn(tagging);
 }
 

@@ -174,3 +174,9 @@ test("a receipt keeps its text, and a damaged one is refused", () => {
   assert.deepEqual(decodeReceipt(fixture), receipt);
   assert.throws(() => decodeReceipt(fixture.slice(0, -6)), { status: "INVALID_ARGUMENT" });
 });
+
+test("the receipt of a held object has a prefix that clients of the last release do not read", () => {
+  const receipt = { fileId, lengthBytes: 3, staged: { kind: "held", workerId: 5n } } as const;
+  assert.match(encodeReceipt(receipt), /^held:/);
+  assert.deepEqual(decodeReceipt(encodeReceipt(receipt)), receipt);
+});

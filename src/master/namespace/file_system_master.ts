@@ -45,6 +45,7 @@ import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
 import { LazyLeases } from "../leader/writes/lazy_leases.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
+import { OpenUploads } from "../leader/writes/open_uploads.ts";
 import { type FindBlock, RivalStreams } from "../leader/writes/rival_streams.ts";
 import type { Workers } from "../leader/writes/uploaders.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
@@ -126,6 +127,7 @@ export type NamespaceServices = {
   readonly barrier: PersistBarrier;
   readonly staging: StagingDirectories;
   readonly lazyLeases: Pick<LazyLeases, "revokeAll">;
+  readonly openUploads: Pick<OpenUploads, "begin">;
   readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
@@ -154,8 +156,9 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     pause: () => journal.readBarrier(),
   };
   const reclaimer = new Reclaimer(leader);
-  const leases = new LeaseKeeper(leader);
-  const lazy = new LazyLeases({ ...leader, leases });
+  const openUploads = new OpenUploads({ ...leader, isLazy: (id) => lazy.get(id) !== null });
+  const leases = new LeaseKeeper({ ...leader, openUploads });
+  const lazy: LazyLeases = new LazyLeases({ ...leader, leases });
   const rivals = new RivalStreams({ ...leader, leases, findBlock });
   const sessions = new Sessions(leader);
   const waits = new PersistWaits(leader);
@@ -164,18 +167,25 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     ...leader,
     stagedOf: (action) =>
       action.kind === "publish"
-        ? (uploads.objectOf(action.fileId) ?? leases.inlineOf(action.fileId))
+        ? uploads.objectOf(action.fileId)
         : persistQueue.staged.get(action.tempUfsPath),
     onJournaled: () => reclaimer.wake(),
   });
   const { workers } = given;
-  const uploads: BlockUploads = new BlockUploads({ ...leader, intents, leases, lazy, workers });
+  const uploads: BlockUploads = new BlockUploads({
+    ...leader,
+    intents,
+    leases,
+    lazy,
+    openUploads,
+    workers,
+  });
 
   const settings = new PathSettings(state.view, options);
   const shown = new ShownVersions({ ...leader, settings });
   const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, settings, shown };
   const loader = new UfsLoader(stores);
-  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue(stores);
+  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue({ ...stores, openUploads });
   const writeBack = new WriteBack(state.view, staging, options.writesBack);
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue, writeBack });
   const jobs = new JobCommits({ ...stores, barrier });
@@ -221,6 +231,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     barrier,
     staging,
     lazyLeases: lazy,
+    openUploads,
     ttl,
     suspension,
     posix: new PosixCalls(calls),

@@ -29,6 +29,7 @@ import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
+import type { OpenUploads } from "../leader/writes/open_uploads.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
 import type { PosixMaster } from "../namespace/posix/posix_calls.ts";
 import type { WorkerHealth } from "../workers/health/worker_health.ts";
@@ -119,6 +120,7 @@ export type MasterServicePorts = {
     /** Tries them again now. */
     readonly retry: () => void;
   };
+  readonly uploads: Pick<OpenUploads, "begin">;
   readonly edits: Pick<FileEdits, keyof FileEdits>;
   readonly loadJobs: Pick<LoadJobs, "submit" | "stopJob" | "progress">;
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;

@@ -34,6 +34,7 @@ import { metaProxyService, Proxies } from "./proxies.ts";
 import { quotasService } from "./quotas.ts";
 import { sessionsService } from "./sessions.ts";
 import { underStoreAdminService } from "./store_changes.ts";
+import { uploadsService } from "./uploads.ts";
 import { userRightsService } from "./user_rights.ts";
 import {
   blockWorkerService,
@@ -76,6 +77,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     replacedBlocksService(ports),
     foundBlocksService(ports),
     userRightsService(ports),
+    uploadsService(ports),
     loginTokensService(ports),
     tokenHoldersService(ports),
     quotasService(ports),

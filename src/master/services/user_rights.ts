@@ -61,6 +61,7 @@ async function check(ports: Ports, request: CheckUserRequest) {
       return {
         ...placeOf(leased.info),
         keepsEncryption: true,
+        takesHeldObjects: true,
         headers: newHeadersBy(leased.info),
       };
   if (staging !== null) throw notTheWrittenFile(ufsPath ?? "");

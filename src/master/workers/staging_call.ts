@@ -14,10 +14,10 @@ import type {
 } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BidiCall } from "../../network/rpc/channel.ts";
 import {
+  etagIn,
   type PersistResult,
   type PersistTask,
   type Put,
-  storeErrorOf,
 } from "../leader/durability/persist_task.ts";
 
 type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
@@ -29,7 +29,7 @@ function resultOf({
 }: PersistFileResponse): PersistResult {
   const result = { lengthBytes: length, ufsFingerprint };
   const staged = decodeReceipt(receipt)?.staged;
-  return staged === undefined || staged.kind === "file" ? result : { ...result, staged };
+  return staged?.kind === "upload" || staged?.kind === "inline" ? { ...result, staged } : result;
 }
 
 export const blockRefsOf = (blocks: PersistTask["blocks"]) =>
@@ -50,9 +50,9 @@ export class StagingCall {
   async stage(
     file: PersistFileRequestInit,
     obsolete?: AbortSignal,
-    { laterBlocks, onBegun }: Pick<PersistTask, "laterBlocks" | "onBegun"> = {},
+    laterBlocks?: PersistTask["laterBlocks"],
   ): Promise<PersistResult> {
-    const answer = this.#ask({ file }, onBegun);
+    const answer = this.#ask({ file });
     using _ = onAbort(obsolete, () => this.#tell({ isObsolete: true }));
     if (laterBlocks !== undefined) this.#sendAll(laterBlocks).catch(ignoring()); // it is obsolete then
     const { staged, isHeld } = await answer;
@@ -78,24 +78,16 @@ export class StagingCall {
     for (;;) {
       await confirm?.();
       if (this.#state === "ended") throw mustResend(`The worker that held ${put.path} is gone`);
-      const { etag, failure } = await this.#ask({ put }).catch(inDoubt);
+      const etag = etagIn(await this.#ask({ put }).catch(inDoubt));
       if (etag !== undefined) return etag;
-      if (failure !== undefined) throw storeErrorOf(failure);
     }
   }
 
-  async #ask(
-    request: StageFileRequestInit,
-    onBegun?: PersistTask["onBegun"],
-  ): Promise<StageFileResponse> {
+  async #ask(request: StageFileRequestInit): Promise<StageFileResponse> {
     this.#state = "waiting";
     try {
       this.#call.send(request);
-      let next = await this.#call.responses.next();
-      for (; next.value?.begun !== undefined; next = await this.#call.responses.next()) {
-        const begun = decodeReceipt(next.value.begun)?.staged;
-        if (begun?.kind === "upload") onBegun?.(begun);
-      }
+      const next = await this.#call.responses.next();
       if (next.done) throw new RockpoolError("UNAVAILABLE", "The worker has ended the call");
       if (this.#state === "waiting") this.#state = "idle";
       return next.value;

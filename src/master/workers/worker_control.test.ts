@@ -98,6 +98,7 @@ test("persistFile() sends the whole task, and returns the worker's result", asyn
         content: undefined,
         object: undefined,
         isGrowing: undefined,
+        isStreamed: undefined,
         blocks: blocks.map(({ blockId, lengthBytes: length }) => ({ blockId, length })),
       },
     },

@@ -72,7 +72,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
     signal: AbortSignal,
     obsolete?: AbortSignal,
   ): Promise<PersistResult> {
-    const { blocks, laterBlocks, onBegun: _, ...file } = task;
+    const { blocks, laterBlocks, ...file } = task;
     const lengthBytes = blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
     const isGrowing = laterBlocks !== undefined;
     const request = { ...file, blocks: blockRefsOf(blocks), ...(isGrowing && { isGrowing }) };
@@ -83,7 +83,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl, ProbeCal
       const stream = await entry.channel.bidi(methods.StageFile, options);
       entry.callCount++;
       const call = new StagingCall(stream, signal, () => entry.callCount--);
-      return call.stage(request, obsolete, task);
+      return call.stage(request, obsolete, laterBlocks);
     });
   }
 

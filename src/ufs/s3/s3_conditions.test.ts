@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { STREAMED_HELD_BYTES_MAX } from "../../base/common/staging.ts";
 import { versionOfFile } from "../version.ts";
 import { S3Bucket } from "./s3_client.ts";
 import { S3Conditions } from "./s3_conditions.ts";
@@ -87,7 +88,11 @@ test("a prefix is reused only from the known version", async () => {
   const ufs = new S3UnderFileSystem("/", s3.options);
   const lengthBytes = 5 * 1024 * 1024;
   s3.put("f", "a".repeat(lengthBytes));
-  const writer = ufs.stage("/unused", { key: "k", target: async () => "/f" });
+  const writer = ufs.stage("/unused", {
+    key: "k",
+    target: async () => "/f",
+    heldBytesMax: STREAMED_HELD_BYTES_MAX,
+  });
   assert.equal(
     await writer.reuse?.({ version: { ufsFingerprint: "other", lengthBytes }, lengthBytes }),
     false,

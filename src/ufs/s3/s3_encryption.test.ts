@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { type ServerEncryption, SSE_S3 } from "../../base/common/encryption.ts";
+import { STREAMED_HELD_BYTES_MAX } from "../../base/common/staging.ts";
 import type { MountEncryption } from "./s3_encryption.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
@@ -16,7 +17,14 @@ const KMS = { algorithm: "aws:kms" };
 function stage(mount: MountEncryption, asked: ServerEncryption) {
   const ufs = new S3UnderFileSystem("/", { ...s3.options, ...mount });
   const encryption = { asked, onConfirmed: () => {} };
-  return ufs.stage("/unused", { key: "k", target: async () => "/f", encryption }).finish();
+  return ufs
+    .stage("/unused", {
+      key: "k",
+      target: async () => "/f",
+      heldBytesMax: STREAMED_HELD_BYTES_MAX,
+      encryption,
+    })
+    .finish();
 }
 
 test("an upload gets no less than its writer and its mount ask for", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
+import { STREAMED_HELD_BYTES_MAX } from "../../base/common/staging.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 
@@ -12,7 +12,11 @@ describe("staged objects", () => {
   async function stage(lengthBytes: number) {
     s3.reset();
     const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
-    const writer = ufs.stage("/unused", { key: "ab", target: async () => "/f" });
+    const writer = ufs.stage("/unused", {
+      key: "ab",
+      target: async () => "/f",
+      heldBytesMax: STREAMED_HELD_BYTES_MAX,
+    });
     await writer.write(Buffer.alloc(lengthBytes, "n"));
     const staged = await writer.finish();
     assert.ok(staged.kind !== "file");
@@ -24,7 +28,7 @@ describe("staged objects", () => {
 
   for (const [lengthBytes, requestCount] of [
     [5, 3],
-    [INLINE_BYTES_MAX + 1, 6], // one HEAD because this server names no ETag in its reply
+    [STREAMED_HELD_BYTES_MAX + 1, 6], // one HEAD because this server names no ETag in its reply
   ] as const) {
     test(`${lengthBytes} bytes appear only when published, after ${requestCount} requests`, async () => {
       const { publish, find } = await stage(lengthBytes);

@@ -17,7 +17,6 @@ import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { META, NO_HEADERS } from "../../base/common/object_headers.ts";
 import type { StagedUpload } from "../../base/common/staging.ts";
-import { INLINE_BYTES_MAX } from "../../base/common/staging.ts";
 import { forEachLimited } from "../../base/world/concurrency.ts";
 import type { HeaderCache } from "../../base/world/header_cache.ts";
 import { ahead } from "../attempts.ts";
@@ -52,6 +51,7 @@ import {
   type UfsTree,
   type UfsWriter,
   type UnderFileSystem,
+  type UploadOrder,
 } from "../under_file_system.ts";
 import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version.ts";
 import { BucketChildren, type Child, FOLDER_SUFFIX, isEmrMarker } from "./s3_children.ts";
@@ -85,7 +85,7 @@ import { conditionFor, conditionIn, InlineWriter, Publication } from "./s3_stagi
 import type { ConditionKind } from "./s3_traits.ts";
 import { S3TreeLister } from "./s3_tree_listing.ts";
 import type { S3Object, S3Options } from "./s3_types.ts";
-import { type Finish, PART_BYTES, S3Writer } from "./s3_upload.ts";
+import { beginUpload, type Finish, S3Writer } from "./s3_upload.ts";
 import type { Versions } from "./s3_versions.ts";
 import { UploadBudget } from "./upload_budget.ts";
 
@@ -464,18 +464,25 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   stage(stagingPath: string, staging: UfsStaging): UfsStagingWriter {
-    const { key: maker, target, encryption, isHeld, obsolete, onBegun, outlastsOutage } = staging;
+    const {
+      key: maker,
+      target,
+      encryption,
+      heldBytesMax,
+      obsolete,
+      begin,
+      outlastsOutage,
+    } = staging;
     // An upload that cannot be completed under a condition becomes a temporary object.
     const isDirect = this.#bucket.traits.completesInPlace;
     // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
     const encrypts = isDirect && encryption !== undefined;
-    const smallBytes = isHeld ? PART_BYTES : INLINE_BYTES_MAX;
-    return new InlineWriter(encrypts ? null : smallBytes, async () => {
+    return new InlineWriter(encrypts ? null : heldBytesMax, async () => {
       const final = await target();
       const headers =
         (await this.#headers?.forNew(this.#check(final), staging.headers?.())) ?? NO_HEADERS;
       const path = isDirect ? final : stagingPath;
-      const direct = { ...(encrypts && { encryption }), ...(isDirect && { onBegun }) };
+      const direct = { ...(encrypts && { encryption }), ...(isDirect && { begin }) };
       const finish = { ...this.#finishAt(path, true), headers, outlastsOutage, ...direct };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       if (isDirect && obsolete !== undefined) writer.failOn(obsolete);
@@ -578,6 +585,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
       order.headers,
       { signal },
     );
+  }
+
+  begin(order: UploadOrder): Promise<string> {
+    return beginUpload(this.#bucket, this.#check(order.path), order);
   }
 
   async discard({ path, uploadId }: StagedUpload): Promise<void> {

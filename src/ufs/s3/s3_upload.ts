@@ -23,6 +23,7 @@ import {
   type UfsStaging,
   type UfsStatus,
   type UfsWriter,
+  type UploadOrder,
 } from "../under_file_system.ts";
 import type { ObjectBucket, S3Part } from "./s3_client.ts";
 import { copyPrefix } from "./s3_copy.ts";
@@ -60,7 +61,7 @@ const ABORT_GRACE_MS = 2000;
 const OUTAGE = { limitMs: 120_000, minMs: 200, maxMs: 2000 };
 
 export type Finish = UfsConfirming &
-  Pick<UfsStaging, "encryption" | "onBegun" | "outlastsOutage"> & {
+  Pick<UfsStaging, "encryption" | "begin" | "outlastsOutage"> & {
     /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
     readonly replaces: boolean;
     readonly headers?: ObjectHeaders;
@@ -153,12 +154,10 @@ export class S3Writer implements UfsWriter {
     const key = isDirect
       ? this.#key
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
-    const { encryption, headers } = this.#finish;
-    const asked = encryption?.asked;
-    const encrypted =
-      asked && (await this.#bucket.beginEncrypted?.(key, this.#maker, asked, headers));
-    const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker, headers));
-    this.#finish.onBegun?.({ kind: "upload", path: `/${key}`, uploadId, etags: [] });
+    const { encryption, headers = NO_HEADERS, begin } = this.#finish;
+    const order = { path: `/${key}`, key: this.#maker, headers, encryption: encryption?.asked };
+    const uploadId =
+      (await begin?.(order, this.#cut.signal)) ?? (await beginUpload(this.#bucket, key, order));
     return { key, uploadId, done: new Set() };
   }
 
@@ -329,6 +328,16 @@ export class S3Writer implements UfsWriter {
       this.#persistently(abandon, null).catch(ignoring());
     });
   }
+}
+
+/** @returns the id of the upload */
+export async function beginUpload(
+  bucket: ObjectBucket,
+  key: string,
+  { key: maker, headers, encryption }: UploadOrder,
+): Promise<string> {
+  const encrypted = encryption && (await bucket.beginEncrypted?.(key, maker, encryption, headers));
+  return encrypted ?? bucket.begin(key, maker, headers);
 }
 
 function isOutage(error: unknown): boolean {

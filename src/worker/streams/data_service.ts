@@ -34,7 +34,6 @@ import type { Persister } from "./persist_file.ts";
 import { type PersistServiceDeps, persistMethods } from "./persist_service.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
 import type { ReadDeps } from "./read_types.ts";
-import type { Receipts } from "./receipts.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
 
 export type DataServiceDeps = ReadDeps &
@@ -199,7 +198,6 @@ export function workerControlTable(
   persisting: PersistServiceDeps,
   standing: ServiceState,
   copies: SpareCopyDeps & { readonly store: Pick<BlockStore, "has" | "isBeingWritten"> },
-  receipts: Receipts,
 ): ServiceTable {
   return {
     name: WorkerControl.name,
@@ -207,7 +205,6 @@ export function workerControlTable(
     isForMembers: true,
     methods: [
       ...persistMethods(persisting),
-      unary(WorkerControl.methods.GetReceipt, ({ fileId }) => ({ receipt: receipts.get(fileId) })),
       unary(WorkerControl.methods.HasBlock, ({ blockId }) => {
         const id = requiredBlockId(blockId);
         return { isThere: copies.store.has(id) || copies.store.isBeingWritten(id) };

@@ -19,6 +19,7 @@ import {
 } from "../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls, MasterEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { DataAccess } from "./data_access.ts";
+import type { StreamedObjects } from "./streamed_objects.ts";
 
 /** How long running writes may go on, and then how long their files may take to be closed. */
 const WRITERS_MS = 3000;
@@ -36,6 +37,7 @@ export type DrainDeps = {
   readonly calls: Pick<LeaderCalls, "unary">;
   readonly world: Pick<World, "clock" | "timers">;
   readonly counters: Pick<WorkerCounters, "writesActive">;
+  readonly streamed: Pick<StreamedObjects, "holdsSince">;
   readonly workerId: () => bigint | null;
   readonly blockCount: () => number;
   /** False when every block is known to be in an under store. */
@@ -80,11 +82,12 @@ export class Drain {
 
   /** @param signal fires at the deadline, or when the user does not want to wait */
   async run(signal: AbortSignal): Promise<void> {
-    const { world, counters, confirm, mayHoldOnlyReplicas, onEvent } = this.#deps;
+    const { world, counters, streamed, confirm, mayHoldOnlyReplicas, onEvent } = this.#deps;
     const { clock, timers } = world;
     this.#state = "closed";
-    const untilMs = clock.monotonicMs() + WRITERS_MS;
-    while (counters.writesActive > 0 && clock.monotonicMs() < untilMs && !signal.aborted)
+    const closedMs = clock.monotonicMs();
+    const isWritten = () => counters.writesActive > 0 || streamed.holdsSince(closedMs - WRITERS_MS);
+    while (isWritten() && clock.monotonicMs() < closedMs + WRITERS_MS && !signal.aborted)
       await sleep(POLL_MS, { timers });
     this.#state = "sealed";
     if (!mayHoldOnlyReplicas()) return;

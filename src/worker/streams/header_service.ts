@@ -5,6 +5,7 @@
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { ignoring, RockpoolError } from "../../base/common/errors.ts";
 import {
+  NO_HEADERS,
   type ObjectHeaders,
   TAG_COUNT,
   TAGGING,
@@ -74,8 +75,9 @@ export function storedHeadersTable({
     const [known, mountId] = [store.known(version), request.file?.ufs.mountId];
     if (request.isExact) {
       const fetch = () => store.fetch(version, true);
-      if (known === undefined || !hasAllTags(known)) return { headers: await fetch() };
-      return { headers: (await briefly(mountId, fetch)) ?? known };
+      const isKnown = known !== undefined && hasAllTags(known);
+      if (!isKnown && request.isOptional !== true) return { headers: await fetch() };
+      return { headers: (await briefly(mountId, fetch)) ?? (isKnown ? known : NO_HEADERS) };
     }
     const headers = known ?? (await briefly(mountId, () => store.fetch(version, false)));
     if (headers !== null) return { headers: withoutHeaders(headers, (name) => name === TAGGING) };

@@ -24,12 +24,15 @@ import type {
   StoredPrefix,
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
+import { PART_BYTES } from "../../ufs/s3/s3_upload.ts";
 import { stageFile } from "../../ufs/stage_file.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { UfsPrefix, UfsStagingWriter } from "../../ufs/under_file_system.ts";
+import type { LeaderCalls } from "../api/worker_api.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import type { Mounts } from "./mounts.ts";
 import type { StagingRun } from "./staging_run.ts";
+import { begunByLeader } from "./upload_start.ts";
 import type { WholeBlockDeps } from "./whole_block.ts";
 import { readWholeBlock } from "./whole_block.ts";
 
@@ -43,6 +46,7 @@ const MODE_DEFAULT = 0o644;
 export type PersistDeps = WholeBlockDeps & {
   readonly mounts: Mounts;
   readonly files: FileStates;
+  readonly leaderCalls: Pick<LeaderCalls, "unary">;
 };
 
 /**
@@ -139,7 +143,7 @@ export class Persister {
   }
 
   async #open(run: StagingRun): Promise<UfsStagingWriter> {
-    const { file, onBegun } = run;
+    const { file } = run;
     const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = file;
     const location = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
     const { ufs, path } = location;
@@ -150,10 +154,10 @@ export class Persister {
       this.#uploads.delete(key);
       if (abandoned !== undefined) await Promise.allSettled([objects.discard(abandoned)]);
       return objects.stage(path, {
-        isHeld: true,
+        heldBytesMax: PART_BYTES,
         obsolete: run.obsolete.signal,
         outlastsOutage: run.isLeased,
-        onBegun,
+        begin: begunByLeader(this.#deps.leaderCalls, file.fileId, tempUfsPath),
         key,
         headers: () => object.headers,
         target: () => this.#targetOf(mountId, ufsPath),

@@ -1,5 +1,5 @@
 /**
- * The calls by which the leader has files persisted.
+ * The calls by which the leader has files stored: from their blocks, or from a client's stream.
  *
  * A small object is published by the request that carries its bytes. So the worker holds it until
  * the leader has reserved its path, and sends it on the leader's order. An order counts only soon
@@ -7,9 +7,9 @@
  * its reservation. While the request runs, repeated orders renew its lease.
  * @module
  */
-import { RockpoolError, STATUS_CODES } from "../../base/common/errors.ts";
+import { RockpoolError } from "../../base/common/errors.ts";
 import { mark } from "../../base/common/marks.ts";
-import { encodeReceipt, mustResend, type StagedUpload } from "../../base/common/staging.ts";
+import { mustResend } from "../../base/common/staging.ts";
 import type { Clock, Timers } from "../../base/world/ports.ts";
 import {
   type PersistFileRequest,
@@ -19,11 +19,12 @@ import {
   WorkerControl,
 } from "../../network/proto/gen/rockpool_internal.ts";
 import { bidi, type Method, type Outbound, unary } from "../../network/rpc/service.ts";
-import { S3Error } from "../../ufs/s3/s3_errors.ts";
+import { failureOf } from "../../ufs/s3/s3_failures.ts";
 import { LeasedPut } from "./leased_put.ts";
 import type { Mounts } from "./mounts.ts";
-import { type Persister, responseOf } from "./persist_file.ts";
+import { type Persister, type Running, responseOf } from "./persist_file.ts";
 import { StagingRun } from "./staging_run.ts";
+import type { StreamedObjects } from "./streamed_objects.ts";
 
 /** As for the leader's own requests (leadership_proof.ts). */
 const ORDER_VALID_MS = 100;
@@ -31,17 +32,19 @@ const REPEATED_VALID_MS = 1000;
 
 export type PersistServiceDeps = {
   readonly persister: Persister;
+  readonly streamed: StreamedObjects;
   readonly mounts: Mounts;
   readonly clock: Clock;
   readonly timers: Timers;
 };
 
 export function persistMethods(deps: PersistServiceDeps): Method[] {
-  const { StageFile, ProbeStore } = WorkerControl.methods;
+  const { StageFile, GetReceipt, ProbeStore } = WorkerControl.methods;
   return [
     bidi(StageFile, (requests, out, { signal }) =>
       new Staging(deps, out, signal).serve(requests[Symbol.asyncIterator]()),
     ),
+    unary(GetReceipt, ({ fileId }) => ({ receipt: deps.streamed.get(fileId)?.receipt })),
     unary(ProbeStore, async ({ mountId, ufsPath }) => {
       const { ufs, path } = await deps.mounts.locate(mountId, ufsPath, "persist");
       await ufs.status(path);
@@ -72,9 +75,9 @@ class Staging {
     const next = async () => (await requests.next()).value;
     const given = (await next())?.file;
     if (given === undefined) throw invalid("The first message must name the file");
-    const onBegun = (staged: StagedUpload) =>
-      this.#out.send({ begun: encodeReceipt({ fileId: given.fileId, lengthBytes: 0, staged }) });
-    const running = this.#deps.persister.stage(new StagingRun(given, onBegun));
+    const running = given.isStreamed
+      ? this.#streamed(given)
+      : this.#deps.persister.stage(new StagingRun(given));
     const { run } = running;
     const { file } = run;
     const follow = async () => {
@@ -99,6 +102,19 @@ class Staging {
     await Promise.all([report(), following]);
   }
 
+  /** @throws RockpoolError DATA_LOSS when this worker has restarted since the stream */
+  #streamed(file: PersistFileRequest): Running {
+    const { key, bytes } = this.#deps.streamed.get(file.fileId) ?? {};
+    if (!bytes || key !== file.object?.key)
+      throw new RockpoolError(
+        "DATA_LOSS",
+        `The worker no longer has the bytes that were written for ${file.object?.ufsPath}`,
+        "Write the file again",
+      );
+    const run = new StagingRun({ ...file, content: bytes });
+    return { run, staged: Promise.resolve({ kind: "inline", bytes }) };
+  }
+
   /** The monotonic clock stands still while a machine is suspended, so both clocks count. */
   #answer(response: StageFileResponseInit, validMs = ORDER_VALID_MS): void {
     const { clock } = this.#deps;
@@ -110,7 +126,7 @@ class Staging {
   }
 
   async #put(
-    { mountId, tempUfsPath, object }: PersistFileRequest,
+    { fileId, mountId, tempUfsPath, object }: PersistFileRequest,
     { path, replacedEtag, headers }: PutOrder,
   ): Promise<void> {
     const { objects } = (await this.#deps.mounts.locate(mountId, tempUfsPath, "persist")).ufs
@@ -130,12 +146,11 @@ class Staging {
       const etag = await this.#running.renew(this.#ageMs());
       if (etag === null) return this.#answer({});
       this.#running = null;
+      this.#deps.streamed.delete(fileId);
       this.#answer({ etag });
     } catch (error) {
       this.#running = null;
-      if (!(error instanceof S3Error)) throw error;
-      const { status, message, remedy, code, http } = error;
-      this.#answer({ failure: { status: STATUS_CODES[status], message, remedy, code, http } });
+      this.#answer({ failure: failureOf(error) });
     }
   }
 }

@@ -2,7 +2,6 @@
  * The state of one file that a worker stages. Its list of blocks may grow until the last is named.
  * @module
  */
-import type { StagedUpload } from "../../base/common/staging.ts";
 import { parseStagingPath } from "../../base/common/staging.ts";
 import { Condition } from "../../base/world/waiting.ts";
 import type {
@@ -18,19 +17,16 @@ export class StagingRun {
   readonly isLeased: boolean;
   /** See `UfsStaging.obsolete`. The run of a leased file ends in every kind of store. */
   readonly obsolete = new AbortController();
-  readonly onBegun: ((upload: StagedUpload) => void) | undefined;
   readonly #blocks: BlockRef[];
   readonly #changed = new Condition();
   #isGrowing: boolean;
 
-  /** @param onBegun is called only for a leased file */
-  constructor(file: PersistFileRequest, onBegun?: (upload: StagedUpload) => void) {
+  constructor(file: PersistFileRequest) {
     this.#blocks = [...file.blocks];
     // The memory of a message is reused for the next one.
     const content = file.content && Buffer.from(file.content);
     this.file = { ...file, blocks: this.#blocks, content };
     this.isLeased = parseStagingPath(file.tempUfsPath) !== null;
-    this.onBegun = this.isLeased ? onBegun : undefined;
     this.#isGrowing = file.isGrowing === true;
   }
 

@@ -45,8 +45,8 @@ import { meteredSink } from "./metered_sink.ts";
 import type { Mounts } from "./mounts.ts";
 import { movableSink } from "./movable_sink.ts";
 import { OverflowingWrite, openOverflowing } from "./overflow_write.ts";
-import type { Receipts } from "./receipts.ts";
 import { SmallBlock } from "./small_block.ts";
+import type { StreamedObjects } from "./streamed_objects.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = Metered & {
@@ -60,7 +60,7 @@ export type WriteDeps = Metered & {
   readonly counters: WorkerCounters;
   readonly access: DataAccess;
   readonly localWrites: LocalWrites;
-  readonly receipts: Receipts;
+  readonly streamed: StreamedObjects;
   readonly onEvent: (event: DataEvent) => void;
 };
 

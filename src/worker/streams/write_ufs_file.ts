@@ -1,12 +1,17 @@
 /**
  * Stages a client's bytes in the under store, and answers with a receipt (common/staging.ts).
  *
- * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
+ * Only the leader has them named, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
 import { markFullStore } from "../../base/common/full_store.ts";
 import type { NewHeaders } from "../../base/common/object_headers.ts";
-import { encodeReceipt, parseStagingPath } from "../../base/common/staging.ts";
+import {
+  encodeReceipt,
+  parseStagingPath,
+  STREAMED_HELD_BYTES_MAX,
+  type Staged,
+} from "../../base/common/staging.ts";
 import { notTheWrittenFile } from "../../base/common/written_file_error.ts";
 import type { Payload } from "../../data_plane/payload.ts";
 import type {
@@ -18,7 +23,8 @@ import { stageFile } from "../../ufs/stage_file.ts";
 import type { LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Mounts } from "./mounts.ts";
-import type { Receipts } from "./receipts.ts";
+import type { StreamedObjects } from "./streamed_objects.ts";
+import { begunByLeader } from "./upload_start.ts";
 
 /** Target of one WriteBlock stream. */
 export interface Sink {
@@ -39,13 +45,14 @@ type Deps = {
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly counters: WorkerCounters;
-  readonly receipts: Receipts;
+  readonly streamed: StreamedObjects;
+  readonly workerId: () => Promise<bigint>;
   readonly store: Pick<BlockStore, "noteWriteThrough">;
 };
 
 export async function openUfsSink(
   { id, createUfsFileOptions: options }: WriteRequestCommand,
-  { mounts, leaderCalls, counters, receipts, store }: Deps,
+  { mounts, leaderCalls, counters, streamed, workerId, store }: Deps,
   user: string,
 ): Promise<Sink> {
   const { mountId, ufsPath, owner = "", group = "", mode = MODE_DEFAULT } = options ?? {};
@@ -56,10 +63,13 @@ export async function openUfsSink(
   const asked = options?.encryption;
   let headers: NewHeaders | undefined;
   /** @throws RockpoolError unless the leader confirms that the file is still being written */
-  const target = async () => {
+  const check = () => {
     const writtenFileId = id === -1n ? undefined : id;
     const request = { user, ufsPath, isWrite: true, isCommit: true, writtenFileId };
-    const file = await leaderCalls.unary(UserRights.methods.Check, request);
+    return leaderCalls.unary(UserRights.methods.Check, request);
+  };
+  const target = async () => {
+    const file = await check();
     ({ headers } = file);
     return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
   };
@@ -70,11 +80,14 @@ export async function openUfsSink(
   const encryption = asked && { asked, onConfirmed };
   const name = parseStagingPath(path);
   // Only the leader gives a file its final name.
-  if (name === null) throw notTheWrittenFile(ufsPath ?? "");
+  if (name === null || ufsPath === undefined) throw notTheWrittenFile(ufsPath ?? "");
+  const { key, fileId } = name;
   const open = async () =>
     ufs.capabilities.objects?.stage(path, {
-      key: name.key,
+      key,
       target,
+      heldBytesMax: streamed.hasRoom() ? STREAMED_HELD_BYTES_MAX : 0,
+      begin: begunByLeader(leaderCalls, fileId, ufsPath),
       encryption,
       outlastsOutage: true,
       headers: () => headers,
@@ -84,6 +97,20 @@ export async function openUfsSink(
   const writer = await open().catch(refuse);
   let lengthBytes = 0;
   let isOver = false;
+  const receiptFor = async (staged: Staged) => {
+    const bytes = staged.kind === "inline" && lengthBytes > 0 ? staged.bytes : null;
+    if (bytes !== null && (await check()).takesHeldObjects) {
+      const held = { kind: "held", workerId: await workerId() } as const;
+      const receipt = encodeReceipt({ fileId, lengthBytes, staged: held });
+      streamed.set(fileId, { key, receipt, bytes });
+      return receipt;
+    }
+    const receipt = encodeReceipt({ fileId, lengthBytes, staged });
+    // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
+    if (id !== fileId && staged.kind !== "file")
+      streamed.set(fileId, { key, receipt, bytes: null });
+    return receipt;
+  };
   return {
     append: async (payload) => {
       await writer.write(payload.bytes, payload.crcs).catch(refuse);
@@ -95,12 +122,9 @@ export async function openUfsSink(
     commit: async () => {
       const staged = await writer.finish().catch(refuse);
       isOver = true;
-      const receipt = encodeReceipt({ fileId: name.fileId, lengthBytes, staged });
-      // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
-      if (id !== name.fileId && staged.kind !== "file") receipts.set(name.fileId, receipt);
       return {
         offset: lengthBytes,
-        contentHash: receipt,
+        contentHash: await receiptFor(staged),
         encryption: confirmed,
         ...(asked && { isEncryptionPassedOn: true }),
       };

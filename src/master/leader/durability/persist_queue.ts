@@ -20,16 +20,14 @@ import type { FileInode } from "../../model/inode.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
-import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
-import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import { resolveConflict } from "./name_conflicts.ts";
 import { NewNames } from "./new_names.ts";
 import type { AttachedScheduler, PersistQueue, WaitingFile } from "./persist_scheduler.ts";
 import { mayBeAway, type PersistTask } from "./persist_task.ts";
-import { StagedPersists } from "./staged_persists.ts";
+import { type StagedParts, StagedPersists } from "./staged_persists.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
 
@@ -42,7 +40,7 @@ const SMALL_OBJECT_BYTES = 256 * 1024;
 
 const MOVING = new Set<Command["kind"]>(["rename", "renameToPersist", "remove", "removeUnchecked"]);
 
-type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
+type Parts = StagedParts & { readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
   readonly staged: StagedPersists;
@@ -142,7 +140,7 @@ export class JournaledPersistQueue implements PersistQueue {
     const report = () =>
       this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", fileId, ...result });
     const { value, intentIds } = await (staged
-      ? this.staged.hold(result.tempUfsPath, staged, report)
+      ? this.staged.hold(fileId, result.tempUfsPath, staged, report)
       : report());
     try {
       await this.#parts.intents.wait(intentIds, staged?.kind === "held" ? "progress" : "none");

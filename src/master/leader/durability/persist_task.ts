@@ -3,12 +3,11 @@
  * @module
  */
 
-import { isRockpoolError, statusName } from "../../../base/common/errors.ts";
+import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
 import type { BlockId, InodeId } from "../../../base/common/ids.ts";
 import type { NewHeaders } from "../../../base/common/object_headers.ts";
-import type { StagedUpload } from "../../../base/common/staging.ts";
-import { S3Error } from "../../../ufs/s3/s3_errors.ts";
+import { type Failure, storeErrorOf } from "../../../ufs/s3/s3_failures.ts";
 import type { HeldObject, Publishable } from "../../../ufs/under_file_system.ts";
 import type { StoreVersion } from "../../../ufs/version.ts";
 
@@ -34,8 +33,8 @@ export type PersistTask = {
   }[];
   /** The further blocks of a file that is still being written. The upload fails if this throws. */
   readonly laterBlocks?: AsyncIterable<PersistTask["blocks"]> | undefined;
-  /** Called when the worker has begun a multipart upload under a write lease. */
-  readonly onBegun?: (upload: StagedUpload) => void;
+  /** The worker has the bytes from the writer's stream, instead of blocks. */
+  readonly isStreamed?: boolean;
   /** The bytes of a file without blocks. */
   readonly content?: Uint8Array;
   readonly owner: string;
@@ -70,13 +69,18 @@ export interface WorkerControl {
 }
 
 export type Put = HeldObject["put"];
-type PutFailure = Pick<S3Error, "message" | "remedy" | "code" | "http"> & {
-  readonly status: number;
-};
 
-/** The error that a worker has got for a `Put`, as if the leader had sent that itself. */
-export function storeErrorOf({ status, message, remedy, code, http }: PutFailure): S3Error {
-  return new S3Error(statusName(status), message, remedy, { code, http, text: "" });
+/**
+ * Reads a worker's answer to the order of a `Put`.
+ * @returns undefined when the order must be repeated
+ * @throws RockpoolError the store's, as if the leader had sent the request itself
+ */
+export function etagIn(answer: {
+  readonly etag?: string | undefined;
+  readonly failure?: Failure | undefined;
+}): string | undefined {
+  if (answer.failure !== undefined) throw storeErrorOf(answer.failure);
+  return answer.etag;
 }
 
 export function mayBeAway(error: unknown): boolean {

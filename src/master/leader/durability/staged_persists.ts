@@ -4,19 +4,23 @@
  * @module
  */
 
+import type { InodeId } from "../../../base/common/ids.ts";
 import type { Publishable } from "../../../ufs/under_file_system.ts";
 import type { LeaderParts } from "../leader_parts.ts";
-import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import type { OpenUploads } from "../writes/open_uploads.ts";
 
-type Parts = LeaderParts & { readonly intents: UfsIntents };
+export type StagedParts = LeaderParts & {
+  readonly intents: UfsIntents;
+  readonly openUploads: Pick<OpenUploads, "take" | "discard">;
+};
 
 export class StagedPersists {
-  readonly #parts: Parts;
+  readonly #parts: StagedParts;
   /** By temporary path. */
   readonly #held = new Map<string, Publishable>();
 
-  constructor(parts: Parts) {
+  constructor(parts: StagedParts) {
     this.#parts = parts;
   }
 
@@ -26,12 +30,14 @@ export class StagedPersists {
 
   /** Keeps an object until the intents have ended that `report` journals. */
   async hold<R extends { readonly intentIds: readonly number[] }>(
+    fileId: InodeId,
     tempUfsPath: string,
     staged: Publishable,
     report: () => Promise<R>,
   ): Promise<R> {
     const mount = this.#parts.state.view.mounts().holding(tempUfsPath);
     let intentId: number | undefined;
+    if (staged.kind === "upload") this.#parts.openUploads.take(fileId, staged);
     try {
       if (mount !== null && staged.kind !== "upload") await this.#admit(mount);
       this.#held.set(tempUfsPath, staged);
@@ -53,19 +59,15 @@ export class StagedPersists {
       await breaker.requireResponse();
   }
 
-  /** Never rejects: an upload that cannot be aborted is left to the bucket's lifecycle rules. */
   async #release(
     tempUfsPath: string,
     staged: Publishable,
     intentId: number | undefined,
   ): Promise<void> {
-    const { intents, ufs } = this.#parts;
+    const { intents, openUploads } = this.#parts;
     const isPublished = intentId !== undefined && (await intents.succeeds(intentId));
     if (this.#held.get(tempUfsPath) === staged) this.#held.delete(tempUfsPath);
     if (staged.kind === "held") staged.release();
-    if (isPublished || staged.kind !== "upload") return;
-    await Promise.allSettled([
-      storeIfUsable(ufs, tempUfsPath)?.capabilities.objects?.discard(staged),
-    ]);
+    if (!isPublished && staged.kind === "upload") await openUploads.discard(tempUfsPath, staged);
   }
 }

@@ -91,7 +91,7 @@ function lostWriteThrough({ store }: Attempt, { staged, ufsPath, lengthBytes }: 
   if (staged.kind === "inline" && store.capabilities.objects !== undefined)
     return new RockpoolError(
       "UNAVAILABLE",
-      `Only the previous leader had the bytes of ${ufsPath}`,
+      `Only the previous leader knew where the bytes of ${ufsPath} are`,
       "Complete the file again",
       { reason: "RESEND" },
     );

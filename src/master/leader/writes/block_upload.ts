@@ -1,9 +1,9 @@
 /**
- * One attempt of a worker to stage an open file from its cached blocks. It can begin with the first
- * blocks, and gets the others as they are committed.
+ * One attempt of a worker to stage an open file. From cached blocks, it can begin with the first
+ * ones, and gets the others as they are committed. A small streamed object has no blocks.
  * @module
  */
-import { mustResend, type StagedUpload } from "../../../base/common/staging.ts";
+import { mustResend, type Receipt } from "../../../base/common/staging.ts";
 import { Condition, deferred } from "../../../base/world/waiting.ts";
 import type { PersistResult, PersistTask } from "../durability/persist_task.ts";
 
@@ -16,8 +16,8 @@ export class BlockUpload {
   readonly abort = new AbortController();
   /** Asks the worker to stop, and to clean up. */
   readonly obsolete = new AbortController();
-  /** The multipart uploads that workers have begun. */
-  readonly begun: StagedUpload[] = [];
+  /** The receipt of a small streamed object. */
+  readonly streamed: Receipt | null;
   /** Set once the bytes are staged. */
   result: PersistResult | null = null;
   /** Calls that are publishing it. */
@@ -29,9 +29,10 @@ export class BlockUpload {
   #isWhole: boolean;
 
   /** @param isWhole whether these are all blocks of the file */
-  constructor(ufsPath: string, blocks: Blocks, isWhole: boolean) {
+  constructor(ufsPath: string, source: Blocks | Receipt, isWhole: boolean) {
     this.ufsPath = ufsPath;
-    this.#blocks = [...blocks];
+    this.streamed = "staged" in source ? source : null;
+    this.#blocks = "staged" in source ? [] : [...source];
     this.#isWhole = isWhole;
   }
 
@@ -44,6 +45,7 @@ export class BlockUpload {
   }
 
   get lengthBytes(): number {
+    if (this.streamed !== null) return this.streamed.lengthBytes;
     return this.#blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
   }
 

@@ -1,16 +1,16 @@
 /**
- * Stores a file whose writer sends only blocks: the default write of every client.
+ * Stores a file whose bytes are only on workers: the blocks of every client's default write, or a
+ * small object that was streamed to one.
  *
- * A worker stages the blocks under the file's write-through lease, and the leader publishes them
+ * A worker stages the bytes under the file's write-through lease, and the leader publishes them
  * like any write-through. So readers see the file only once the store has it, and a refusal changes
  * nothing. The upload of a long file follows its writer block by block.
  *
- * All of this is soft state. After any failure the blocks are still cached, and the writer's next
- * attempt to complete the file stages them again.
+ * All of this is soft state. After any failure the workers still have the bytes, and the writer's
+ * next attempt to complete the file stages them again.
  * @module
  */
 
-import { backoffMs } from "../../../base/common/backoff.ts";
 import { ignoring, isRockpoolError, messageOf } from "../../../base/common/errors.ts";
 import {
   type BlockId,
@@ -21,10 +21,9 @@ import {
 } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
 import type { Path } from "../../../base/common/path.ts";
-import { mustResend, type StagedUpload } from "../../../base/common/staging.ts";
+import { mustResend, type Receipt, referenceTo } from "../../../base/common/staging.ts";
 import { notTheWrittenFile } from "../../../base/common/written_file_error.ts";
 import type { Timer } from "../../../base/world/ports.ts";
-import { retry } from "../../../base/world/waiting.ts";
 import type { Publishable } from "../../../ufs/under_file_system.ts";
 import { completionOf } from "../../commands/create.ts";
 import type { CommandOf } from "../../model/command.ts";
@@ -33,21 +32,19 @@ import type { Inode } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import { type Lease, type OpenFile, openFileOf, stagingPathsOf } from "../../model/lease.ts";
 import { newHeadersOf } from "../../model/new_headers.ts";
-import { mayBeAway, type PersistResult, type PersistTask } from "../durability/persist_task.ts";
+import type { PersistResult, PersistTask } from "../durability/persist_task.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
-import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import { type Blocks, BlockUpload } from "./block_upload.ts";
 import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
+import type { OpenUploads } from "./open_uploads.ts";
 import { isPassing, Uploaders, type Workers } from "./uploaders.ts";
 
 /** An early upload ends when its writer commits no block for so long. */
 const IDLE_MAX_MS = 10 * 60_000;
-/** The abort of a multipart upload waits about an hour for its store. */
-const DISCARD = { attemptsMax: 70, minMs: 1000, maxMs: 60_000 };
 
 type Publish = CommandOf<"publishFile">;
 type Parts = LeaderParts & {
@@ -56,7 +53,10 @@ type Parts = LeaderParts & {
   /** A hidden file stays until it is published, or its lease ends. */
   readonly leases: Pick<LeaseKeeper, "noteStaged" | "discardStaged">;
   readonly lazy: Pick<LazyLeases, "get">;
+  readonly openUploads: Pick<OpenUploads, "take" | "end" | "discard">;
 };
+/** The receipt of a small object, and whether its writer can stream it again. */
+export type Streamed = { readonly receipt: Receipt; readonly mayResend: boolean };
 type Entry = {
   readonly lease: Lease;
   readonly upload: BlockUpload;
@@ -121,7 +121,7 @@ export class BlockUploads {
 
   /**
    * Stages a file, and runs `publish` with the command of a write-through.
-   * @param command would publish the file from the cache
+   * @param command would publish the file from the cache, unless it is streamed
    * @throws RockpoolError with the reason RESEND when nothing has changed, and another attempt may
    * succeed; the refusal of the store or of `publish`
    */
@@ -129,31 +129,20 @@ export class BlockUploads {
     open: OpenFile,
     command: Publish,
     publish: (through: Publish) => Promise<T>,
+    streamed: Streamed | null,
   ): Promise<T> {
     const { fileId } = command;
-    const entry = this.#wholeUpload(open, command);
+    const entry = this.#wholeUpload(open, command, streamed?.receipt ?? null);
     const { upload } = entry;
     upload.userCount += 1;
     try {
-      const { lengthBytes, ufsFingerprint, staged } = await entry.staging.catch(
-        (error: unknown) => {
-          if (!isPassing(error)) throw error;
-          throw mustResend(`Cannot upload ${command.path}: ${messageOf(error)}`);
-        },
-      );
-      const result = await publish({
-        ...command,
-        ufsLengthBytes: lengthBytes,
-        persistWaitMs: -1,
-        contentHash: "",
-        staged:
-          staged === undefined
-            ? { kind: "file", fingerprint: ufsFingerprint }
-            : staged.kind === "upload"
-              ? staged
-              : { kind: "inline" },
+      const staged = await entry.staging.catch((error: unknown) => {
+        const isGone = streamed?.mayResend === false && isRockpoolError(error, "DATA_LOSS");
+        if (isGone || !isPassing(error)) throw error;
+        throw mustResend(`Cannot upload ${command.path}: ${messageOf(error)}`);
       });
-      mark("write.storedFromBlocks");
+      const result = await publish(streamed === null ? asThrough(command, staged) : command);
+      if (streamed === null) mark("write.storedFromBlocks");
       upload.isPublished = true;
       return result;
     } finally {
@@ -165,16 +154,10 @@ export class BlockUploads {
   }
 
   /** Continues an early upload, or joins that of a concurrent attempt, if it has the same bytes. */
-  #wholeUpload(open: OpenFile, command: Publish): Entry {
+  #wholeUpload(open: OpenFile, command: Publish, streamed: Receipt | null): Entry {
     const { view } = this.#parts.state;
-    const { fileId, lastBlock } = command;
-    const context = { view, mounts: view.mounts(), principal: SYSTEM };
-    const { completion } = completionOf(context, open.file, command, { lastBlock });
-    const file = { ...open.file, ...completion };
-    const blocks = blockIdsOf(file).map((blockId, at) => ({
-      blockId,
-      lengthBytes: lengthAt(file, at),
-    }));
+    const { fileId } = command;
+    const blocks = streamed === null ? this.#blocksOf(open, command) : [];
     const path = command.place?.path ?? open.path;
     this.#expected.delete(fileId);
     const known = this.#entries.get(fileId);
@@ -183,7 +166,16 @@ export class BlockUploads {
     if (known !== undefined && known.upload.userCount > 0)
       throw mustResend(`Another attempt to complete ${path} is under way`);
     if (known !== undefined) this.#drop(fileId, known);
-    return this.#begin(open, path, blocks, true);
+    return this.#begin(open, path, streamed ?? blocks, true);
+  }
+
+  #blocksOf(open: OpenFile, command: Publish): Blocks {
+    const { view } = this.#parts.state;
+    const context = { view, mounts: view.mounts(), principal: SYSTEM };
+    const { lastBlock } = command;
+    const { completion } = completionOf(context, open.file, command, { lastBlock });
+    const file = { ...open.file, ...completion };
+    return blockIdsOf(file).map((blockId, at) => ({ blockId, lengthBytes: lengthAt(file, at) }));
   }
 
   /** Passes the full blocks on that have been committed since the last call. */
@@ -206,10 +198,11 @@ export class BlockUploads {
     }
   }
 
-  #begin(open: OpenFile, path: Path, blocks: Blocks, isWhole: boolean): Entry {
-    const task = this.#taskOf(open, path, blocks);
+  #begin(open: OpenFile, path: Path, source: Blocks | Receipt, isWhole: boolean): Entry {
+    const { ufsPath } = this.#parts.state.view.mounts().resolve(path);
+    const upload = new BlockUpload(ufsPath, source, isWhole);
+    const task = this.#taskOf(open, path, [...upload.blocks]);
     const { fileId } = task;
-    const upload = new BlockUpload(task.object.ufsPath, blocks, isWhole);
     const entry = { lease: open.lease, upload, staging: this.#stage(upload, task), idle: null };
     this.#entries.set(fileId, entry);
     // A file whose early upload has failed is uploaded when it is complete.
@@ -221,6 +214,7 @@ export class BlockUploads {
     const result = await this.#uploaders.stage(upload, task);
     const { staged, ufsFingerprint: fingerprint } = result;
     upload.result = result;
+    if (staged?.kind === "upload") this.#parts.openUploads.take(task.fileId, staged);
     if (staged === undefined)
       this.#parts.leases.noteStaged(task.fileId, { kind: "file", fingerprint });
     if (upload.isWhole && result.lengthBytes === upload.lengthBytes) return result;
@@ -259,38 +253,32 @@ export class BlockUploads {
     this.#entries.delete(fileId);
     idle?.cancel();
     upload.end();
+    // Now, since the next attempt may begin before this one has ended.
+    if (upload.streamed === null) this.#parts.openUploads.end(fileId);
     // The next leader may publish what is staged.
     const mayBePublished = upload.isPublished || !this.#parts.journal.isServing();
     void staging.catch(ignoring()).then(() => this.#cleanUp(entry, mayBePublished));
   }
 
   #cleanUp({ lease, upload }: Entry, mayBePublished: boolean): void {
-    const { state, leases, lazy } = this.#parts;
+    const { state, leases, lazy, openUploads } = this.#parts;
     const { result } = upload;
-    const uploads = new Map(upload.begun.map((begun) => [begun.uploadId, begun]));
-    const staged = result?.staged;
-    if (staged?.kind === "upload" && mayBePublished) uploads.delete(staged.uploadId);
-    else if (staged?.kind === "upload") uploads.set(staged.uploadId, staged);
-    for (const one of uploads.values()) void this.#discard(upload.ufsPath, one);
+    if (result === null || mayBePublished) return;
+    if (result.staged?.kind === "upload") void openUploads.discard(upload.ufsPath, result.staged);
+    if (result.staged !== undefined) return;
     // The lease may have ended before the hidden file was there.
-    if (result === null || staged !== undefined || mayBePublished) return;
     const open = openFileOf(state.view, lease.fileId) ?? lazy.get(lease.fileId);
     if (open === null) void leases.discardStaged(lease);
   }
+}
 
-  /** A worker that has died, or has met an outage, cannot abort its multipart upload. */
-  async #discard(ufsPath: string, upload: StagedUpload): Promise<void> {
-    const { ufs, world, onEvent } = this.#parts;
-    const { attemptsMax } = DISCARD;
-    const delayMs = (attempt: number) => backoffMs(attempt, DISCARD);
-    try {
-      await retry({ attemptsMax, delayMs, retryIf: mayBeAway, timers: world.timers }, async () =>
-        storeIfUsable(ufs, ufsPath)?.capabilities.objects?.discard(upload),
-      );
-    } catch (error) {
-      if (!isRockpoolError(error)) throw error;
-      const what = `abort the multipart upload of ${ufsPath}`;
-      onEvent({ kind: "backgroundFailed", what, message: error.message });
-    }
-  }
+function asThrough(command: Publish, result: PersistResult): Publish {
+  const { lengthBytes, ufsFingerprint: fingerprint, staged } = result;
+  return {
+    ...command,
+    ufsLengthBytes: lengthBytes,
+    persistWaitMs: -1,
+    contentHash: "",
+    staged: referenceTo(staged ?? { kind: "file", fingerprint }),
+  };
 }

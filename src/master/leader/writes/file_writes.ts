@@ -19,8 +19,10 @@ import { nameOf, type Path, parentOf } from "../../../base/common/path.ts";
 import type { PosixAttributes } from "../../../base/common/posix.ts";
 import {
   decodeReceipt,
+  isHeldReceipt,
   parseStagingPath,
   type Receipt,
+  referenceTo,
   stagingPathIn,
 } from "../../../base/common/staging.ts";
 import {
@@ -56,7 +58,7 @@ import { SYSTEM } from "../proposer.ts";
 import { quotaLeftFor } from "../quotas/quota_claims.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
-import { type BlockUploads, stagedModeOf } from "./block_uploads.ts";
+import { type BlockUploads, type Streamed, stagedModeOf } from "./block_uploads.ts";
 import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { prepareToMake } from "./new_paths.ts";
@@ -169,8 +171,11 @@ export class FileWrites {
     const { state, proposer, unseen, leases, markers } = this.#parts;
     const { principal } = call;
     const { path, isOverwrite } = open.file;
-    if (open.holder.isPathOnly && proposer.isValid(principal, open))
-      await this.#parts.rivals.beforeOpen(call, path);
+    if (open.holder.isPathOnly)
+      await this.#parts.rivals.beforeOpen(call, path).catch((error: unknown) => {
+        // A create that fails anyway gets its own error, such as ALREADY_EXISTS.
+        if (proposer.isValid(principal, open)) throw error;
+      });
     if (open.writeType !== "async") await unseen.checkDisk(path);
     if (open.writeType === "through") await this.#storeParents(principal, open);
     if (isStaged(open)) return;
@@ -298,7 +303,7 @@ export class FileWrites {
   /** An attempt whose intent is pending may yet fail, and leave the staging to this one. */
   async #awaitFirstAttempt(call: Call, path: Path, options: CompleteFileOptions): Promise<void> {
     const { intents } = this.#parts;
-    if (intents.pendingCount === 0 || !options.isAsyncPersist) return;
+    if (intents.pendingCount === 0 || !(options.isAsyncPersist || mayBeHeld(options))) return;
     for (const id of this.#firstResult(call, path, options)?.intentIds ?? [])
       await intents.whenResolved(id, call.held);
   }
@@ -358,7 +363,7 @@ export class FileWrites {
     const receipt = this.#lacksReceipt(lease, options)
       ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
       : forwarded;
-    if (renewal !== null && receipt !== null) renewal.staged = receipt.staged;
+    if (renewal !== null && receipt !== null) leases.noteStaged(lease.fileId, receipt.staged);
     // This may be the only copy, which readers and uploads need as soon as it is published.
     if (call.principal.user === lease.user) locateLastBlock(options, lease.fileId);
     try {
@@ -368,9 +373,12 @@ export class FileWrites {
       const plain = publishCommand(lease, now, options, receipt);
       const revision = lease.holder.isPathOnly ? 0 : options.revision;
       const command = revision === undefined ? plain : { revision, ...plain };
-      const open = renewal && this.#storedFromBlocks(call, command, options);
+      const streamed = smallObjectOf(receipt, options);
+      const open = renewal && this.#storedFromWorkers(call, command, options, streamed !== null);
       const publish = (one: Publish) => this.#publish(call, lease, one, options.attributes);
-      const { value } = await (open ? uploads.store(open, command, publish) : publish(command));
+      const { value } = await (open
+        ? uploads.store(open, command, publish, streamed)
+        : publish(command));
       if (open === null && command.ufsLengthBytes === null) {
         if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
         // An earlier attempt has staged bytes that the store has refused.
@@ -394,11 +402,16 @@ export class FileWrites {
     }
   }
 
-  /** @returns the open file if its blocks go to the store before it is published; else null */
-  #storedFromBlocks(call: Call, command: Publish, options: CompleteFileOptions): OpenFile | null {
+  /** @returns the open file if its bytes go to the store before it is published; else null */
+  #storedFromWorkers(
+    call: Call,
+    command: Publish,
+    options: CompleteFileOptions,
+    isStreamed: boolean,
+  ): OpenFile | null {
     const open = this.#openFile(command.fileId);
     if (!open?.lease.staging || open.file.extras?.edits !== undefined) return null;
-    const mustStore = this.#mustStore(call, (command.place ?? command).path, options);
+    const mustStore = isStreamed || this.#mustStore(call, (command.place ?? command).path, options);
     return mustStore && this.#firstResult(call, command.path, options) === null ? open : null;
   }
 
@@ -519,7 +532,7 @@ export class FileWrites {
     if (lazy.get(fileId)?.lease.user === call.principal.user && (await lazy.revoke(fileId))) return;
     const given = decodeReceipt(receipt);
     const renewal = given?.fileId === fileId ? this.renew(call, fileId)?.renewal : null;
-    if (given && renewal) renewal.staged = given.staged;
+    if (given && renewal) this.#parts.leases.noteStaged(fileId, given.staged);
     const lease = leaseOf(view, fileId);
     if (lease !== null) return this.#revoke(call, lease, lease.holder.isPathOnly);
     const writtenFileId = view.currentId(fileId);
@@ -552,15 +565,12 @@ export class FileWrites {
     void leases.discardStaged({ fileId, staging: { key, directoryId, ufsPath } });
   }
 
-  async #revoke({ principal, operationId }: Call, lease: Lease, keepsRow: boolean): Promise<void> {
-    const { state, leases, change } = this.#parts;
-    const { fileId } = lease;
-    const path = state.view.pathOf(fileId) ?? lease.path;
+  #revoke({ principal, operationId }: Call, lease: Lease, keepsRow: boolean): Promise<void> {
+    const { leases, change } = this.#parts;
     // Without the call's guard: a holder may give up after its session has ended.
     const { user, groups, isSuperuser } = principal;
     const call = { principal: { user, groups, isSuperuser }, operationId };
-    await change(call, { kind: "revokeLease", fileId, path, keepsRow });
-    void leases.discardStaged(lease);
+    return leases.revoke(lease, keepsRow, (command) => change(call, command));
   }
 }
 
@@ -592,9 +602,20 @@ function isVoid(error: unknown): error is RockpoolError {
 
 /** A client that cannot send its bytes elsewhere repeats the call, which stages them again. */
 function asResendable(error: unknown, options: CompleteFileOptions): unknown {
-  if (options.ufsLengthBytes !== null || !isVoid(error)) return error;
+  if ((options.ufsLengthBytes !== null && !mayBeHeld(options)) || !isVoid(error)) return error;
   const status = options.mayResend === true ? "ABORTED" : "UNAVAILABLE";
   return new RockpoolError(status, error.message, "Write the file again", { reason: "RESEND" });
+}
+
+/** Whether a streamed file may be in the memory of its worker. Some clients forward no receipt. */
+function mayBeHeld({ ufsLengthBytes, contentHash }: CompleteFileOptions): boolean {
+  return ufsLengthBytes !== null && (contentHash === "" || isHeldReceipt(contentHash));
+}
+
+/** Null unless the bytes of a stream have yet to be sent to the store. */
+function smallObjectOf(receipt: Receipt | null, options: CompleteFileOptions): Streamed | null {
+  if (receipt === null || referenceTo(receipt.staged).kind !== "inline") return null;
+  return { receipt, mayResend: options.mayResend === true };
 }
 
 function isStaged({ placement }: Open): boolean {
@@ -627,7 +648,7 @@ function publishCommand(
     lastBlock: options.lastBlock ?? null,
     writtenBytes: receipt?.lengthBytes ?? options.writtenBytes ?? null,
     ufsLengthBytes,
-    staged: isThrough ? (receipt?.staged ?? { kind: "file", fingerprint }) : null,
+    staged: isThrough ? referenceTo(receipt?.staged ?? { kind: "file", fingerprint }) : null,
     contentHash: fingerprint,
     persistWaitMs: options.isAsyncPersist ? Math.max(-1, Math.min(persistWaitMs, WAIT_MAX_MS)) : -1,
     xattr: options.xattr ?? {},

@@ -10,11 +10,12 @@
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import { mark } from "../../../base/common/marks.ts";
-import type { Staged } from "../../../base/common/staging.ts";
+import type { Receipt } from "../../../base/common/staging.ts";
 import { forEachLimited } from "../../../base/world/concurrency.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
+import type { Command } from "../../model/command.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
 import {
   allLeases,
@@ -27,6 +28,7 @@ import {
 } from "../../model/lease.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
+import type { OpenUploads } from "./open_uploads.ts";
 
 /** A holder counts as gone so long after its connection has ended, or its renewals. */
 export const LEFT_MS = 10 * 60_000;
@@ -36,6 +38,9 @@ export const SILENT_MS = 24 * 60 * 60_000;
 export const MUTE_MS = 7 * SILENT_MS;
 const SWEEP_MS = 60_000;
 const REVOKED_AT_ONCE = 64;
+
+type Parts = LeaderParts & { readonly openUploads: Pick<OpenUploads, "take" | "end" | "discard"> };
+type Staged = Receipt["staged"];
 
 export type Renewal = {
   atMs: number;
@@ -52,12 +57,12 @@ export type Renewal = {
 const isOpen = (inode: Inode | null) => inode?.kind === "file" && !inode.isCompleted;
 
 export class LeaseKeeper {
-  readonly #parts: LeaderParts;
+  readonly #parts: Parts;
   readonly #renewals = new Map<InodeId, Renewal>();
   #electedMs: number;
   #sweptMs: number;
 
-  constructor(parts: LeaderParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
     this.#electedMs = this.#nowMs();
     this.#sweptMs = this.#electedMs;
@@ -106,16 +111,12 @@ export class LeaseKeeper {
     return this.#renewals.get(fileId)?.isClosed === true;
   }
 
-  /** The bytes of a small object, which are not journaled. */
-  inlineOf(fileId: InodeId): Extract<Staged, { kind: "inline" }> | null {
-    const staged = this.#renewals.get(fileId)?.staged;
-    return staged?.kind === "inline" ? staged : null;
-  }
-
   /** Remembers what must be deleted unless the file is published with it. */
   noteStaged(fileId: InodeId, staged: Staged): void {
     const renewal = this.#renewals.get(fileId);
-    if (renewal !== undefined) renewal.staged = staged;
+    if (renewal === undefined) return;
+    renewal.staged = staged;
+    if (staged.kind === "upload") this.#parts.openUploads.take(fileId, staged);
   }
 
   /** The address from which a holder is connected to this leader; null when it is not. */
@@ -170,7 +171,7 @@ export class LeaseKeeper {
   async expire(): Promise<void> {
     if (this.#nowMs() - this.#sweptMs < SWEEP_MS) return;
     this.#sweptMs = this.#nowMs();
-    const { state, proposer, onEvent } = this.#parts;
+    const { state, onEvent } = this.#parts;
     const { view } = state;
     for (const id of this.#renewals.keys())
       if (leaseOf(view, id) === null && !isOpen(view.inode(id))) this.#renewals.delete(id);
@@ -182,29 +183,44 @@ export class LeaseKeeper {
       if (!(isExpired || isRevokedShadow) || (open !== null && isReserved(view, open.path))) return;
       const keepsRow = !isExpired || this.#isContested(lease);
       if (keepsRow && open === null && !isRevokedShadow) return;
-      const path = open?.path ?? lease.path;
       try {
-        await proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow });
+        await this.revoke(lease, keepsRow);
       } catch (error) {
         if (leaseOf(view, fileId) === null) return; // its holder was faster
         throw error;
       }
       mark("writeLease.swept");
-      void this.discardStaged(lease);
-      if (open !== null) onEvent({ kind: "abandonedRemoved", path });
+      if (open !== null) onEvent({ kind: "abandonedRemoved", path: open.path });
     });
+  }
+
+  /**
+   * Deletes the file of a lease, and in the background what was staged for it.
+   * @param submit journals the command on behalf of a caller
+   */
+  async revoke(
+    lease: Lease,
+    keepsRow: boolean,
+    submit: (command: Command) => Promise<unknown> = (command) =>
+      this.#parts.proposer.propose(SYSTEM, command),
+  ): Promise<void> {
+    const { fileId } = lease;
+    const path = openFileOf(this.#parts.state.view, fileId)?.path ?? lease.path;
+    await submit({ kind: "revokeLease", fileId, path, keepsRow });
+    void this.discardStaged(lease);
   }
 
   /** Deletes what was staged under a revoked lease. If the store fails, it stays there, hidden. */
   async discardStaged(lease: Pick<Lease, "fileId" | "staging">): Promise<void> {
-    const { state, ufs, onEvent } = this.#parts;
+    const { state, ufs, openUploads, onEvent } = this.#parts;
+    openUploads.end(lease.fileId);
     const staged = this.#renewals.get(lease.fileId)?.staged;
     const paths = stagingPathsOf(state.view, lease);
-    if (paths[0] === undefined || staged?.kind === "inline") return;
+    if (paths[0] === undefined || staged?.kind === "inline" || staged?.kind === "held") return;
+    if (staged?.kind === "upload") return openUploads.discard(paths[0], staged);
     try {
       const store = ufs(paths[0]);
-      if (staged?.kind === "upload") await store.capabilities.objects?.discard(staged);
-      else for (const path of paths) await store.remove(pathWithinStore(path), false);
+      for (const path of paths) await store.remove(pathWithinStore(path), false);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       onEvent({ kind: "backgroundFailed", what: `delete ${paths[0]}`, message: error.message });

@@ -28,15 +28,14 @@ import type { Call } from "../../model/api.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type Lease, leaseOf, leasesAt, openFileOf } from "../../model/lease.ts";
 import type { LeaderParts } from "../leader_parts.ts";
-import { SYSTEM } from "../proposer.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { hostOf } from "./path_only.ts";
 
 /** Whether a worker has a block, committed or not. */
 export type FindBlock = (blockId: BlockId) => Promise<boolean>;
 
-type Parts = Pick<LeaderParts, "state" | "proposer"> & {
-  readonly leases: Pick<LeaseKeeper, "awaitsFirstBlock" | "isClosed" | "peerOf" | "discardStaged">;
+type Parts = Pick<LeaderParts, "state"> & {
+  readonly leases: Pick<LeaseKeeper, "awaitsFirstBlock" | "isClosed" | "peerOf" | "revoke">;
   readonly findBlock: FindBlock | undefined;
 };
 
@@ -127,11 +126,8 @@ export class RivalStreams {
     }
   }
 
+  /** The lease may have ended meanwhile. */
   async #revoke(lease: Lease, keepsRow: boolean): Promise<void> {
-    const { state, proposer, leases } = this.#parts;
-    const { fileId } = lease;
-    const path = state.view.pathOf(fileId) ?? lease.path;
-    await orNull(proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow }));
-    void leases.discardStaged(lease);
+    await orNull(this.#parts.leases.revoke(lease, keepsRow));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Has the bytes of an open file staged for its store: by a worker that holds its blocks, or by the
- * leader if there are none.
+ * Has the bytes of an open file staged for its store: by a worker that holds its blocks or has got
+ * its stream, or by the leader if there are none.
  * @module
  */
 import { isRockpoolError } from "../../../base/common/errors.ts";
@@ -68,9 +68,14 @@ export class Uploaders {
 
   /** @param task has the blocks of the upload so far */
   async stage(upload: BlockUpload, task: PersistTask): Promise<PersistResult> {
-    if (task.blocks.length === 0) return this.#stageEmpty(task);
+    const staged = upload.streamed?.staged;
+    if (staged?.kind === "inline")
+      return { lengthBytes: upload.lengthBytes, ufsFingerprint: "", staged };
+    const isHeld = staged?.kind === "held";
+    if (!isHeld && task.blocks.length === 0) return this.#stageEmpty(task);
+    const holders = isHeld ? this.#streamHolders(staged.workerId) : this.#holdersOf(task);
     let failure: unknown = NO_HOLDER;
-    for (const holder of this.#holdersOf(task))
+    for (const holder of holders)
       try {
         return await this.#inSlot(upload, task, holder);
       } catch (error) {
@@ -78,6 +83,11 @@ export class Uploaders {
         failure = error;
       }
     throw failure;
+  }
+
+  #streamHolders(workerId: bigint): Holder[] {
+    const found = this.#parts.workers.workers().filter(({ id }) => id === workerId);
+    return found.map(({ id, address }) => ({ workerId: id, address }));
   }
 
   /** Those with most of the file come first. */
@@ -124,7 +134,7 @@ export class Uploaders {
       // A worker of the last release takes no later blocks. It must not begin with some of them.
       blocks: upload.isWhole ? upload.blocks : [],
       laterBlocks: upload.isWhole ? undefined : upload.laterBlocks(),
-      onBegun: (begun) => void upload.begun.push(begun),
+      ...(upload.streamed !== null && { isStreamed: true }),
     };
     const abort = new AbortController();
     upload.abort.signal.addEventListener("abort", () => abort.abort(upload.abort.signal.reason));
