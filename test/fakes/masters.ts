@@ -325,6 +325,7 @@ export async function startMaster(
     fileSystem: { ...fileSystem, ...own },
     blocks,
     edits: { watch() {} } as unknown as MasterServicePorts["edits"], // no fake file is edited
+    room: { checkLoad: async () => {} },
     quotas: {
       set: async () => {},
       at: async () => ({ quotas: [], isCounted: true }),
@@ -355,7 +356,7 @@ export async function startMaster(
     },
     isServing: () => fake.isServing,
     principalOf: ({ user }) => ({ user, groups: [`${user}s`], isSuperuser: user === "root" }),
-    pinnedFileIds: () => [FILE.id],
+    pinnedFileIds: () => ({ pinnedFileIds: [FILE.id], unpersistedCount: 0 }),
     configuration: fakeConfiguration(fake),
     masterFacts: () => ({
       leaderAddress: "m1:19998",

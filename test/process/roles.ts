@@ -91,6 +91,7 @@ function requestFor(name: string, { path, blockId }: File, caller: string): unkn
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
     Derive: { block: { id: blockId | 0x40_0000n, lengthBytes: 1, isFull: false } },
     GetQuotas: {},
+    CheckLoad: { path },
     MakeNode: { path: `${path}2`, type: FileType.FIFO, mode: 0o600 },
     SetAttributes: { path, mode: 0o600 },
     SetQuota: { user: "eve" },

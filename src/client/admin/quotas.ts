@@ -2,6 +2,7 @@
  * Quotas of folders and users.
  * @module
  */
+import { ignoring } from "../../base/common/errors.ts";
 import { type QuotaFacts, Quotas as Service } from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions } from "../options.ts";
 import type { MasterPort } from "../ports.ts";
@@ -53,6 +54,13 @@ export class Quotas {
   /** The quotas that bind changes at a path: of the folders there and above, and of the user. */
   at(path: string, options: CallOptions = {}): Promise<KnownQuotas> {
     return this.#masters.unary(methods.GetQuotas, { path }, options.signal ?? null);
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION when the cache has no room for the files there */
+  async checkLoad(path: string, options: CallOptions = {}): Promise<void> {
+    await this.#masters
+      .unary(methods.CheckLoad, { path }, options.signal ?? null)
+      .catch(ignoring("UNIMPLEMENTED")); // during a rolling upgrade
   }
 
   /** All quotas that the caller may see. */

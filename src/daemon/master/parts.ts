@@ -308,6 +308,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   late.copies = copies;
   const loadJobs = new LoadJobs({
     ...{ blocks, world, scheduler, rows: store, fileSystem: namespace.fileSystem },
+    room: namespace.room,
     proposer: new Proposer(journal, state, world.clock),
     onEvent: telemetry.listen("loadJobs"),
   });

@@ -105,6 +105,7 @@ function servicePorts(
     loadJobs: parts.loadJobs,
     tokens: parts.tokens,
     quotas: parts.quotas,
+    room: namespace.room,
     isServing: parts.isServing,
     principalOf: ({ user, groups }) => principals.principalOf(user, groups),
     pinnedFileIds: () => pinnedFileIds(state.view),

@@ -88,7 +88,9 @@ export class AttributeChanger {
     // The TTL of a directory takes everything below it, also what the call is refused for.
     if (isRecursive && target.kind === "directory" && mayRemove(attributes))
       await forAll(({ principal }, command) => proposer.check(principal, command));
-    await forAll(change);
+    if (isPinned !== true && (replicationMin ?? 0) === 0) return forAll(change);
+    proposer.check(call.principal, { kind: "setAttribute", ids: [target.id], ...copies });
+    await this.#parts.room.admitPin(call, path, copies, () => forAll(change));
   }
 
   /**

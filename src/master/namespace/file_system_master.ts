@@ -28,6 +28,7 @@ import type { LeaderParts } from "../leader/leader_parts.ts";
 import { Mounter } from "../leader/mounts/mount_checks.ts";
 import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { Proposer } from "../leader/proposer.ts";
+import { CacheRoom } from "../leader/quotas/cache_room.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
 import { Sessions } from "../leader/sessions/sessions.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
@@ -129,6 +130,7 @@ export type NamespaceServices = {
   readonly lazyLeases: Pick<LazyLeases, "revokeAll">;
   readonly openUploads: Pick<OpenUploads, "begin">;
   readonly edits: FileEdits;
+  readonly room: CacheRoom;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
   readonly storeLinks: StoreLinks;
@@ -191,12 +193,14 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const jobs = new JobCommits({ ...stores, barrier });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
   const reader = new NamespaceReader({ ...leader, loader, shown, sessions, localHost });
+  const room = new CacheRoom({ ...leader, workers, filesAt: reader.filesAt.bind(reader) });
 
   const calls: NamespaceParts = {
     ...stores,
     loader,
     barrier,
     reader,
+    room,
     umask,
     writeBack,
     jobs,
@@ -230,6 +234,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     persistQueue,
     barrier,
     staging,
+    room,
     lazyLeases: lazy,
     openUploads,
     ttl,

@@ -26,7 +26,13 @@ import type { PersistTask } from "../leader/durability/persist_task.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import type { FindBlock } from "../leader/writes/rival_streams.ts";
 import { NO_WORKERS } from "../leader/writes/workers_fixture.ts";
-import type { BlockLocation, Call, CreateFileOptions, Principal } from "../model/api.ts";
+import type {
+  BlockLocation,
+  Call,
+  CreateFileOptions,
+  Principal,
+  WorkerInfo,
+} from "../model/api.ts";
 import { createFileSystemMaster, type NamespaceServices } from "./file_system_master.ts";
 
 /** Outcomes of the next proposals. */
@@ -237,6 +243,7 @@ export type MasterFixture = NamespaceServices & {
   /** Blocks that workers were told to drop although their files still exist. */
   readonly freedBlocks: BlockId[];
   readonly locations: Map<BlockId, BlockLocation[]>;
+  readonly workers: WorkerInfo[];
   /** Creates another master with the same state, which becomes the leader. */
   takeOver(): MasterFixture;
 };
@@ -265,6 +272,7 @@ export function createMasterFixture(options: {
   const removedBlocks: BlockId[] = [];
   const freedBlocks: BlockId[] = [];
   const events: NamespaceEvent[] = [];
+  const workers: WorkerInfo[] = [];
   const locations = new Map<BlockId, BlockLocation[]>();
   const state = createMasterState({
     store,
@@ -280,7 +288,7 @@ export function createMasterFixture(options: {
       locationsOf: (id) => locations.get(id) ?? [],
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
-    workers: NO_WORKERS,
+    workers: { ...NO_WORKERS, workers: () => workers },
     findBlock: options.findBlock,
     world,
     options: {
@@ -312,6 +320,7 @@ export function createMasterFixture(options: {
     removedBlocks,
     freedBlocks,
     locations,
+    workers,
     takeOver() {
       if (journal.isServing()) journal.lose();
       return createMasterFixture({ ...options, store, world });

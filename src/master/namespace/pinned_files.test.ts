@@ -25,7 +25,10 @@ test("pinnedFileIds() lists unpersisted files, then pinned ones, then those with
       return asking.slice(0, limit);
     },
   };
-  assert.deepEqual(pinnedFileIds(view), [1n, 2n, 2n, 3n, 4n, 6n]);
-  assert.deepEqual(pinnedFileIds(view, 3), [1n, 2n, 2n]);
-  assert.deepEqual(pinnedFileIds(view, 2), [1n, 2n]);
+  assert.deepEqual(pinnedFileIds(view), {
+    pinnedFileIds: [1n, 2n, 2n, 3n, 4n, 6n],
+    unpersistedCount: 2,
+  });
+  assert.deepEqual(pinnedFileIds(view, 3).pinnedFileIds, [1n, 2n, 2n]);
+  assert.deepEqual(pinnedFileIds(view, 2).pinnedFileIds, [1n, 2n]);
 });

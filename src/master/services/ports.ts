@@ -25,12 +25,14 @@ import type { BackupJobs } from "../backup/backup_jobs.ts";
 import type { Reported } from "../health/activity.ts";
 import type { FileEdits } from "../leader/edits/file_edits.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
+import type { CacheRoom } from "../leader/quotas/cache_room.ts";
 import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import type { OpenUploads } from "../leader/writes/open_uploads.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
+import type { PinnedFiles } from "../namespace/pinned_files.ts";
 import type { PosixMaster } from "../namespace/posix/posix_calls.ts";
 import type { WorkerHealth } from "../workers/health/worker_health.ts";
 import type { OnlyCopies } from "../workers/only_copies.ts";
@@ -125,11 +127,12 @@ export type MasterServicePorts = {
   readonly loadJobs: Pick<LoadJobs, "submit" | "stopJob" | "progress">;
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;
   readonly quotas: Pick<Quotas, "set" | "at" | "all">;
+  readonly room: Pick<CacheRoom, "checkLoad">;
   /** Whether this master leads and has applied the first entry of its term. */
   readonly isServing: () => boolean;
   readonly principalOf: (caller: Caller) => Principal | Promise<Principal>;
   /** Files that workers may not evict. */
-  readonly pinnedFileIds: () => readonly InodeId[] | Promise<readonly InodeId[]>;
+  readonly pinnedFileIds: () => PinnedFiles | Promise<PinnedFiles>;
   readonly configuration: ConfigurationPort;
   readonly masterFacts: () => MasterFacts;
   readonly group: () => MasterGroup;

@@ -67,6 +67,10 @@ export function quotasService(ports: MasterServicePorts): ServiceTable {
         await quotas.set(call, owner, limits);
         return {};
       }),
+      leaderUnary(ports, methods.CheckLoad, async ({ path }, context) => {
+        await ports.room.checkLoad(await callOf(ports, context), parsePath(path));
+        return {};
+      }),
       leaderUnary(ports, methods.GetQuotas, async ({ path }, context) => {
         const call = await callOf(ports, context);
         return toWire(

@@ -12,6 +12,7 @@ import type { WorkerNetAddress } from "../../network/proto/gen/common.ts";
 import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
 import type { BlockAddress, LeaderCalls, LeaderPort, MountFacts } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
+import type { PinList } from "../store/eviction/pins.ts";
 
 /** Where a worker serves blocks; empty for an incomplete address. */
 export function blockAddressOf(address: WorkerNetAddress | undefined): BlockAddress[] {
@@ -110,11 +111,15 @@ export class Leader implements LeaderPort {
     );
   }
 
-  async pinnedFiles(): Promise<ReadonlySet<InodeId>> {
-    const { pinnedFileIds } = await this.#calls.unary(
+  async pinnedFiles(): Promise<PinList> {
+    const { pinnedFileIds, unpersistedCount = pinnedFileIds.length } = await this.#calls.unary(
       FileSystemMasterWorkerService.methods.GetPinnedFileIds,
       {},
     );
-    return new Set(pinnedFileIds as readonly InodeId[]); // ids that the master gave out are file ids
+    const ids = pinnedFileIds as readonly InodeId[]; // ids that the master gave out are file ids
+    return {
+      unpersisted: new Set(ids.slice(0, unpersistedCount)),
+      byUsers: new Set(ids.slice(unpersistedCount)),
+    };
   }
 }

@@ -14,7 +14,8 @@ const NEEDED = 1 << 6;
 const PROBATION = 1 << 7;
 const GROWING = 1 << 8;
 const EXTRA = 1 << 9;
-const FLAG_BITS = 10;
+const PROVEN = 1 << 10;
+const FLAG_BITS = 11;
 
 export type BlockFacts = {
   readonly id: BlockId;
@@ -44,7 +45,7 @@ export class BlockEntry {
   users = 0;
   /** Uses since the block came to its directory. */
   uses = 0;
-  /** Bytes that were read from it while on probation. */
+  /** Bytes that were read from it until it was proven. */
   servedBytes = 0;
   protection: Protection | null = null;
   /** When the master last said that the block is not expendable. */
@@ -72,7 +73,7 @@ export class BlockEntry {
   }
 
   noteServed(bytes: number): void {
-    if (this.isOnProbation) this.servedBytes += bytes;
+    if (!this.isProven) this.servedBytes += bytes;
   }
 
   noteUsed(nowMs: number): void {
@@ -168,6 +169,14 @@ export class BlockEntry {
   }
   set isOnProbation(isSet: boolean) {
     this.#set(PROBATION, isSet);
+  }
+
+  /** Read more than once, or loaded on request (lirs_order.ts). */
+  get isProven(): boolean {
+    return this.#has(PROVEN);
+  }
+  set isProven(isSet: boolean) {
+    this.#set(PROVEN, isSet);
   }
 
   /** Another worker caches this block for the cluster (extras_first.ts). */

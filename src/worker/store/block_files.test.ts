@@ -13,7 +13,17 @@ import { test } from "node:test";
 import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
-import { dataFile, id, inFolder, listing, open, pattern, read, write } from "./store_fixture.ts";
+import {
+  dataFile,
+  id,
+  inFolder,
+  listing,
+  open,
+  pattern,
+  pinList,
+  read,
+  write,
+} from "./store_fixture.ts";
 
 test("blocks that are written again while their evicted files are being removed are kept", () =>
   inFolder(async (folder) => {
@@ -67,7 +77,7 @@ test("files with strange names are left alone; files of blocks found at start-up
     store = await open(folder, nodeDisk(), 2 * CHUNK_BYTES);
     assert.deepEqual(store.blockIds(), [id(1)]);
     assert.deepEqual(await read(store, id(1)), pattern(CHUNK_BYTES, 1));
-    store.setPinned(new Set(), folder.nowMs);
+    store.setPinned(pinList(), folder.nowMs);
     // Stands for a client that opened the file before the restart.
     const mapped = openSync(dataFile(folder, id(1)), "r");
     await write(store, id(4), pattern(2 * CHUNK_BYTES, 4), false, 2 * CHUNK_BYTES);

@@ -25,6 +25,7 @@ import {
   listing,
   open,
   pattern,
+  pinList,
   read,
   readOnce,
   sideFile,
@@ -105,7 +106,7 @@ test("blocks in use, pinned or freshly written with pin-on-create are not evicte
     await write(store, id(2), pattern(CHUNK_BYTES, 2));
     await write(store, id(3), pattern(CHUNK_BYTES, 3), true);
     const reader = await store.openReader(id(1));
-    store.setPinned(new Set<InodeId>([fileIdOfBlock(id(2))]), folder.nowMs);
+    store.setPinned(pinList(new Set<InodeId>([fileIdOfBlock(id(2))])), folder.nowMs);
     await assert.rejects(
       write(store, id(4), pattern(10, 4)),
       (error) => isRockpoolError(error, "RESOURCE_EXHAUSTED") && /tier MEM/.test(error.message),

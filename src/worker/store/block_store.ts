@@ -10,7 +10,7 @@
  */
 
 import { isRockpoolError, messageOf, RockpoolError } from "../../base/common/errors.ts";
-import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../base/common/ids.ts";
+import { type BlockId, isPartialId, partialIdOf } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { poll } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
@@ -28,6 +28,7 @@ import { DirectoryHealth } from "./directory_health.ts";
 import { unlessOfDisk } from "./disk.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { LirsOrder } from "./eviction/lirs_order.ts";
+import type { PinList } from "./eviction/pins.ts";
 import { SpaceAllocator } from "./eviction/space_allocator.ts";
 import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
@@ -340,8 +341,14 @@ export class BlockStore {
   }
 
   /** @param askedMs when the list was requested from the leader, on the store's clock */
-  setPinned(files: ReadonlySet<InodeId>, askedMs: number): void {
-    this.#tiers.setPinned(files, this.#deps.clock.monotonicMs(), askedMs);
+  setPinned(list: PinList, askedMs: number): void {
+    this.#tiers.setPinned(list, this.#deps.clock.monotonicMs(), askedMs);
+  }
+
+  /** Whether a pinned block would only displace other pinned ones. */
+  isBeyondPinLimit(id: BlockId, lengthBytes: number): boolean {
+    const { pins, quotas } = this.#tiers;
+    return pins.isBeyondLimit(id, lengthBytes) && quotas.best(lengthBytes, {}) === null;
   }
 
   /**
@@ -591,7 +598,8 @@ export class BlockStore {
         temp,
         checksums: new PageChecksumBuilder(base?.checksums),
         reservedBytes: reservation.bytes,
-        expectedBytes: options.expectedBytes ?? 0,
+        // Writers that never wait cannot block each other, so they take only what they use.
+        expectedBytes: options.mayOverflow === true ? 0 : (options.expectedBytes ?? 0),
         isSynced: this.#deps.options.isSynced,
         host: this.#hostOf(reservation, temp.path),
       });
@@ -703,11 +711,8 @@ export class BlockStore {
   /**
    * Begins a block that a client process writes by itself, into the file at the returned `path`.
    */
-  async createLocal(
-    blockId: BlockId,
-    options: WriterOptions,
-    mayOverflow = false,
-  ): Promise<LocalBlock> {
+  async createLocal(blockId: BlockId, options: WriterOptions): Promise<LocalBlock> {
+    const { mayOverflow = false } = options;
     const reservation = { ...(await this.#reserve(blockId, options)), isExposed: true };
     const { directory: at, bytes } = reservation;
     const directory = this.#directoryOf(at);

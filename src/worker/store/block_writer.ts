@@ -33,6 +33,8 @@ export type WriterOptions = {
   readonly isInUfs?: boolean;
   /** Whether the block is cached only as a side effect of a read. Default: false. */
   readonly isOnProbation?: boolean;
+  /** Whether it goes to the under store rather than displace the hot set. Default: false. */
+  readonly mayOverflow?: boolean;
   /** Whether it is an extra replica, which gets only spare space. Default: false. */
   readonly isExtra?: boolean;
   /**

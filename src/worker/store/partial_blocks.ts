@@ -111,7 +111,7 @@ export class PartialBlocks {
     const entry = await this.#use(pages);
     try {
       if (!entry.isListed) return false;
-      if (pages.isLoad) entry.isOnProbation = false;
+      if (pages.isLoad) [entry.isOnProbation, entry.isProven] = [false, true];
       if (pages.isExtra !== true) tiers.setExtra(entry, false);
       // Readers share this open file, so none looks for it by its name while it is renamed.
       const { handle, open: block } = await open.acquire(entry);

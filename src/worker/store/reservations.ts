@@ -8,7 +8,7 @@ import type { Clock } from "../../base/world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
 import { MEMORY, type PlacementRequest } from "./directory_quotas.ts";
-import type { SpaceAllocator } from "./eviction/space_allocator.ts";
+import type { Need, SpaceAllocator } from "./eviction/space_allocator.ts";
 import { untilItFits } from "./retry_when_full.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
@@ -25,7 +25,7 @@ export type Reservation = {
   readonly isPinned: boolean;
   readonly isInUfs: boolean;
   readonly isOnProbation: boolean;
-  readonly isExtra: boolean;
+  readonly need: Need;
   /** The disks, for a block that may not go to memory. */
   readonly among: readonly number[] | undefined;
   /** Space reserved for the whole block before its first byte came; 0 if none was. */
@@ -56,6 +56,13 @@ export type ReservationParts = {
   readonly trim: (directory: number, allowedBytes?: number) => Promise<void>;
   readonly spareBytes: (directory: number) => number;
 };
+
+function needOf({ isExtra, isOnProbation, isInUfs, mayOverflow }: Partial<WriterOptions>): Need {
+  if (isExtra === true) return "extra";
+  if (isOnProbation === true) return "read";
+  if (isInUfs === true) return "load";
+  return mayOverflow === true ? "overflowingWrite" : "write";
+}
 
 export class Reservations {
   readonly #parts: ReservationParts;
@@ -107,7 +114,7 @@ export class Reservations {
       blockId: id,
       directory,
       isOnProbation,
-      isExtra,
+      need: needOf({ isExtra, isOnProbation, isInUfs: true }),
       bytes: 0,
       aheadBytes: 0,
       isPinned: false,
@@ -134,11 +141,11 @@ export class Reservations {
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
     const among =
       options.directory === undefined ? this.requiredDisks(options) : [options.directory];
-    const { isOnProbation = false, isExtra = false } = options;
+    const need = needOf(options);
     const rest = {
       blockId,
-      isOnProbation,
-      isExtra,
+      isOnProbation: options.isOnProbation === true,
+      need,
       isPinned,
       isInUfs,
       among,
@@ -153,8 +160,8 @@ export class Reservations {
       // With a leading spread, V8 would create hidden classes for each reservation.
       if (ahead !== null) return Object.assign(rest, ahead);
       const directory = await space.make(
-        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among, isExtra },
-        (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, request, isExtra),
+        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among, need },
+        (nowMs, askBeforeMs, reach) => tiers.reserve(bytes, nowMs, askBeforeMs, request, reach),
         ({ victims }) => evict(victims),
       );
       this.#writing.set(blockId, directory);
@@ -180,7 +187,7 @@ export class Reservations {
 
   /**
    * Reserves space for a whole block before its first byte comes. Null when such reservations would
-   * exceed half of the worker's capacity, or when there is no space without asking the master.
+   * exceed half of the worker's capacity, or when there is no cold space without asking the master.
    */
   async #openAhead(
     { reserveBytes, expectedBytes: bytes = 0, isExtra }: WriterOptions,
@@ -189,7 +196,8 @@ export class Reservations {
     const { tiers, space, clock, evict } = this.#parts;
     const { capacityBytes } = tiers.quotas.usageOf();
     if (bytes <= reserveBytes || this.#aheadBytes + bytes > capacityBytes / 2) return null;
-    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, request, isExtra);
+    const reach = isExtra === true ? "spare" : "cold";
+    const placement = tiers.reserve(bytes, clock.monotonicMs(), -Infinity, request, reach);
     if (placement?.kind !== "placed") return null;
     this.#aheadBytes += bytes;
     space.noteTaken();
@@ -199,7 +207,7 @@ export class Reservations {
 
   async extend(reservation: Reservation, moreBytes: number): Promise<void> {
     const { tiers, space, evict, trim } = this.#parts;
-    const { blockId, directory, among, isPinned, waitSignal, waitMaxMs, isExtra } = reservation;
+    const { blockId, directory, among, isPinned, waitSignal, waitMaxMs, need } = reservation;
     const openBytes = reservation.bytes;
     await space.make(
       {
@@ -211,9 +219,9 @@ export class Reservations {
         directory,
         among,
         openBytes,
-        isExtra,
+        need,
       },
-      (nowMs, askBeforeMs) => tiers.extend(directory, moreBytes, nowMs, askBeforeMs, isExtra),
+      (nowMs, askBeforeMs, reach) => tiers.extend(directory, moreBytes, nowMs, askBeforeMs, reach),
       ({ victims }) => {
         reservation.bytes += moreBytes;
         // No `await` before this call: the files of evicted blocks must count as leaving at once.
@@ -229,10 +237,10 @@ export class Reservations {
    */
   fit<T>(reservation: Reservation, lengthBytes: number, work: () => Promise<T>): Promise<T> {
     const { space, evict, trim, spareBytes } = this.#parts;
-    const { blockId, directory, isExtra } = reservation;
+    const { blockId, directory, need } = reservation;
     return untilItFits(work, async () => {
       const bytes = Math.max(1, lengthBytes);
-      const request = { blockId, bytes, waitSignal: undefined, directory, isExtra };
+      const request = { blockId, bytes, waitSignal: undefined, directory, need };
       const isFreed =
         spareBytes(directory) > 0 ||
         (await space.clear(request, directory, ({ victims }) => evict(victims)));
@@ -244,16 +252,17 @@ export class Reservations {
   /** Lists the block, which is complete. */
   commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     const { tiers, clock } = this.#parts;
-    const { blockId, directory, isOnProbation, isExtra } = reservation;
+    const { blockId, directory, isOnProbation, isInUfs, need } = reservation;
     const nowMs = clock.monotonicMs();
     const until = reservation.isPinned ? nowMs + PIN_GRACE_MS : 0;
     this.#writing.delete(blockId);
     this.#aheadBytes -= reservation.aheadBytes;
-    const block = { id: blockId, directory, lengthBytes, isOnProbation, isExtra };
+    const [isProven, isExtra] = [isInUfs && !isOnProbation, need === "extra"];
+    const block = { id: blockId, directory, lengthBytes, isOnProbation, isProven, isExtra };
     const entry = tiers.commit(block, reservation.bytes, until);
     entry.isExposed = reservation.isExposed;
     entry.isGrowing = reservation.isGrowing === true;
-    if (reservation.isInUfs) tiers.noteExpendable(entry, nowMs);
+    if (isInUfs) tiers.noteExpendable(entry, nowMs);
     return entry;
   }
 

@@ -5,6 +5,7 @@ import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { blockIdOf, fileIdOfBlock } from "../../base/common/ids.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
 import { QUESTIONS_MIN, StorageTiers } from "./storage_tiers.ts";
+import { pinList } from "./store_fixture.ts";
 
 const id = (container: number): BlockId => blockIdOf(BigInt(container), 0);
 
@@ -58,14 +59,14 @@ test("reserve() gives null and changes nothing when all is in use, pinned or pro
     tiers.commit({ id: id(3), directory: 0, lengthBytes: 50 }, 50, 1000),
     Infinity,
   );
-  tiers.setPinned(new Set([fileIdOfBlock(id(2))]), 0, 0);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(2))])), 0, 0);
   assert.equal(reserve(tiers, 1, 999), null);
   assert.equal(tiers.quotas.usageOf().usedBytes, 150);
   assert.deepEqual(
     reserve(tiers, 1, 1000)?.victims.map((victim) => victim.id),
     [id(3)],
   );
-  tiers.setPinned(new Set(), 1000, 1000);
+  tiers.setPinned(pinList(), 1000, 1000);
   assert.deepEqual(
     reserve(tiers, 50, 1000)?.victims.map((victim) => victim.id),
     [id(2)],
@@ -79,11 +80,11 @@ test("setPinned() ends the protection of a block whose file is in the list", () 
     tiers.commit({ id: id(1), directory: 0, lengthBytes: 50 }, 50, 1000),
     Infinity,
   );
-  tiers.setPinned(new Set(), 1, 1);
+  tiers.setPinned(pinList(), 1, 1);
   assert.equal(reserve(tiers, 50, 2), null);
-  tiers.setPinned(new Set([fileIdOfBlock(id(1))]), 3, 3);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(1))])), 3, 3);
   assert.equal(reserve(tiers, 50, 4), null);
-  tiers.setPinned(new Set(), 5, 5);
+  tiers.setPinned(pinList(), 5, 5);
   assert.equal(reserve(tiers, 50, 6)?.victims.length, 1);
 });
 
@@ -92,7 +93,7 @@ test("adopt() protects blocks found at start-up until the first list of pinned f
   for (const container of [1, 2])
     tiers.noteExpendable(tiers.adopt({ id: id(container), directory: 0, lengthBytes: 50 }), 0);
   assert.equal(reserve(tiers, 50), null);
-  tiers.setPinned(new Set([fileIdOfBlock(id(1))]), 0, 0);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(1))])), 0, 0);
   assert.deepEqual(
     reserve(tiers, 50)?.victims.map((victim) => victim.id),
     [id(2)],
@@ -108,11 +109,11 @@ test("setPinned() ends a block's protection if the list was requested after the 
     Infinity,
   );
   tiers.notePersisted(id(1), 10);
-  tiers.setPinned(new Set(), 11, 10);
+  tiers.setPinned(pinList(), 11, 10);
   assert.equal(reserve(tiers, 50, 12), null);
-  tiers.setPinned(new Set([fileIdOfBlock(id(1))]), 13, 12);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(1))])), 13, 12);
   assert.equal(reserve(tiers, 50, 14), null);
-  tiers.setPinned(new Set(), 15, 14);
+  tiers.setPinned(pinList(), 15, 14);
   assert.equal(reserve(tiers, 50, 16)?.victims.length, 1);
 });
 
@@ -125,9 +126,9 @@ test("reserve() asks about new blocks, too; after the answer the next list of pi
   tiers.noteExpendable(entry, 2);
   assert.equal(reserve(tiers, 50, 3), null);
   assert.equal(tiers.isSettling(3), true);
-  tiers.setPinned(new Set(), 4, 1);
+  tiers.setPinned(pinList(), 4, 1);
   assert.equal(reserve(tiers, 50, 4), null);
-  tiers.setPinned(new Set(), 5, 3);
+  tiers.setPinned(pinList(), 5, 3);
   assert.equal(tiers.isSettling(5), false);
   assert.deepEqual(reserve(tiers, 50, 5)?.victims, [entry]);
 });
@@ -287,7 +288,7 @@ test("after any steps the quotas balance, keep the quota, and have evicted no us
             }
             case "pin":
               pinned = new Set(action.containers.map((number) => fileIdOfBlock(id(number))));
-              tiers.setPinned(pinned, 0, 0);
+              tiers.setPinned(pinList(pinned), 0, 0);
               break;
           }
           const sum = [...listed.values(), ...ghosts].reduce(

@@ -7,15 +7,16 @@
  * wherever they lie. `tier_moves.ts` keeps the coldest blocks in the lower tiers.
  *
  * Invariants: a directory is charged for its blocks, for its reservations and for blocks that were
- * removed while somebody still reads them. A block is never evicted while it is in use, pinned,
- * just written by a client, or perhaps the only copy of its bytes. A use ends when the last reader
- * leaves.
+ * removed while somebody still reads them. A block is never evicted while it is in use, held by
+ * a pin, just written by a client, or perhaps the only copy of its bytes. A use ends when the last
+ * reader leaves.
  *
  * This class does not know which files are in the under store. So `reserve` and `extend` may return
  * questions instead of space; the caller finds the answers, notes them with `noteExpendable` and
  * `noteNeeded`, and tries again.
  * @module
  */
+import { reservableBytesOf } from "../../base/common/cache_room.ts";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { fileIdOfBlock } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
@@ -28,8 +29,9 @@ import {
   type Usage,
 } from "./block_entry.ts";
 import { DirectoryQuotas, type DirectorySpec, type PlacementRequest } from "./directory_quotas.ts";
-import { type EvictionOrder, LruOrder } from "./eviction/eviction_order.ts";
+import { type EvictionOrder, LruOrder, type Reach } from "./eviction/eviction_order.ts";
 import { ExtrasFirst } from "./eviction/extras_first.ts";
+import { type PinList, Pins } from "./eviction/pins.ts";
 
 /** Blocks that a waiting writer asks about each time. */
 const KEPT_MAX = 64;
@@ -54,8 +56,8 @@ export type SearchTimes = {
    * asked about.
    */
   readonly askBeforeMs: number;
-  /** Whether the space is for an extra replica. */
-  readonly isExtra?: boolean;
+  /** Default: "all". */
+  readonly reach?: Reach;
 };
 
 /** Uses after which a block in a lower tier is hot. The first may be a scan that never returns. */
@@ -78,8 +80,7 @@ export class StorageTiers {
    */
   readonly #parked = new Set<BlockEntry>();
   readonly #protected = new Set<BlockEntry>();
-  #pinnedFiles: ReadonlySet<InodeId> = new Set();
-  #parkedBytes = 0;
+  readonly pins = new Pins(() => reservableBytesOf(this.quotas.usageOf().capacityBytes));
   #neededBytes = 0;
 
   constructor(
@@ -97,9 +98,18 @@ export class StorageTiers {
     return this.#neededBytes;
   }
 
-  /** The capacity without the blocks that were found to be pinned. */
+  /** The capacity without the blocks that were found to be pinned by users. */
   get evictableCapacityBytes(): number {
-    return this.quotas.usageOf().capacityBytes - this.#parkedBytes;
+    return this.quotas.usageOf().capacityBytes - this.pins.heldBytes;
+  }
+
+  /** Whether a search of all blocks may find more than one of the cold blocks. */
+  get hasHotSet(): boolean {
+    return this.#idle.hasHotSet;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs();
   }
 
   get blockCount(): number {
@@ -136,14 +146,14 @@ export class StorageTiers {
     nowMs: number,
     askBeforeMs: number,
     request: PlacementRequest = {},
-    isExtra = false,
+    reach: Reach = "all",
   ): Placement | Questions | null {
     const directory = this.quotas.best(sizeBytes, request);
     if (directory !== null) return this.#placeFree(directory, sizeBytes);
     return this.#evictFor(request.among ?? this.quotas.all, sizeBytes, {
       nowMs,
       askBeforeMs,
-      isExtra,
+      reach,
     });
   }
 
@@ -158,10 +168,10 @@ export class StorageTiers {
     moreBytes: number,
     nowMs: number,
     askBeforeMs: number,
-    isExtra = false,
+    reach: Reach = "all",
   ): Placement | Questions | null {
     if (this.quotas.canTake(directory, moreBytes)) return this.#placeFree(directory, moreBytes);
-    return this.#evictFor([directory], moreBytes, { nowMs, askBeforeMs, isExtra });
+    return this.#evictFor([directory], moreBytes, { nowMs, askBeforeMs, reach });
   }
 
   /**
@@ -238,8 +248,8 @@ export class StorageTiers {
       gains.set(directory, { bytes, victims: [], questions: [] });
     }
     if (gains.size === 0) return null;
-    const { nowMs, askBeforeMs } = times;
-    for (const entry of times.isExtra === true ? this.#idle.spare(nowMs) : this.#idle) {
+    const { nowMs, askBeforeMs, reach = "all" } = times;
+    for (const entry of this.#idle.within(reach, nowMs)) {
       if (entry === end) return null;
       if (entry.isMoving) continue;
       const { isExpendable } = entry;
@@ -297,20 +307,15 @@ export class StorageTiers {
   }
 
   isPinned(entry: BlockEntry): boolean {
-    return this.#pinnedFiles.size > 0 && this.#pinnedFiles.has(fileIdOfBlock(entry.id));
+    return this.pins.isListed(entry.id);
   }
 
-  /** Sets an idle block aside if it is pinned. */
+  /** Sets an idle block aside if a pin holds it. */
   #park(entry: BlockEntry): boolean {
-    if (!this.isPinned(entry)) return false;
+    if (!this.pins.hold(entry)) return false;
     this.#idle.delete(entry);
     this.#parked.add(entry);
-    this.#parkedBytes += entry.lengthBytes;
     return true;
-  }
-
-  #unpark(entry: BlockEntry): void {
-    if (this.#parked.delete(entry)) this.#parkedBytes -= entry.lengthBytes;
   }
 
   /**
@@ -326,7 +331,7 @@ export class StorageTiers {
     for (const entry of this.#idle) {
       if (entry.isExpendable || entry.isAnsweredSince(times.askBeforeMs)) continue;
       if (directory !== null && entry.directory !== directory) continue;
-      if (this.isPinned(entry)) continue;
+      if (this.pins.hold(entry)) continue;
       found.push(entry);
       if (found.length === countMax) break;
     }
@@ -375,6 +380,12 @@ export class StorageTiers {
       entry.protection = { ...entry.protection, persistedAtMs: nowMs };
   }
 
+  /** Ends the protection of a new block, once it is known whether its file is pinned. */
+  endProtection(entry: BlockEntry): void {
+    entry.protection = null;
+    this.#protected.delete(entry);
+  }
+
   /** Whether some blocks only wait for the next list of pinned files to become evictable. */
   isSettling(nowMs: number): boolean {
     for (const entry of this.#protected)
@@ -416,7 +427,7 @@ export class StorageTiers {
    * files decides about it earlier; 0 for no protection
    */
   commit(
-    block: BlockFacts & { readonly isOnProbation?: boolean; readonly isExtra?: boolean },
+    block: BlockFacts & Partial<Pick<BlockEntry, "isOnProbation" | "isProven" | "isExtra">>,
     reservedBytes: number,
     protectedUntilMs: number,
   ): BlockEntry {
@@ -424,6 +435,7 @@ export class StorageTiers {
     this.quotas.release(block.directory, reservedBytes - block.lengthBytes);
     const entry = new BlockEntry(block);
     entry.isOnProbation = block.isOnProbation === true;
+    entry.isProven = block.isProven === true;
     entry.isExtra = block.isExtra === true;
     if (protectedUntilMs > 0)
       entry.protection = { untilMs: protectedUntilMs, persistedAtMs: Infinity };
@@ -441,6 +453,8 @@ export class StorageTiers {
     // A client that got the path before the worker was restarted may still have the file mapped.
     entry.isExposed = true;
     entry.isVerified = false;
+    // It has been read or written before, so one more read proves it.
+    entry.servedBytes = block.lengthBytes;
     return this.#list(entry);
   }
 
@@ -459,7 +473,8 @@ export class StorageTiers {
     this.#entries.delete(entry.id);
     this.#idle.delete(entry);
     this.#hot.delete(entry);
-    this.#unpark(entry);
+    this.#parked.delete(entry);
+    this.pins.release(entry);
     this.#protected.delete(entry);
   }
 
@@ -469,7 +484,7 @@ export class StorageTiers {
     entry.users++;
     entry.uses++;
     this.#idle.delete(entry);
-    this.#unpark(entry);
+    this.#parked.delete(entry);
   }
 
   /**
@@ -503,6 +518,8 @@ export class StorageTiers {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     entry.protection &&= { ...entry.protection, persistedAtMs: nowMs };
+    // The read for the store does not show that anybody wants the block.
+    entry.servedBytes = Math.max(0, entry.servedBytes - entry.lengthBytes);
     entry.neededAtMs = null; // the next search asks the master again
     this.#setNeeded(entry, false);
   }
@@ -513,17 +530,15 @@ export class StorageTiers {
    * Blocks that are no longer pinned count as recently used.
    * @param askedMs when the list was requested
    */
-  setPinned(files: ReadonlySet<InodeId>, nowMs: number, askedMs: number): void {
-    this.#pinnedFiles = files;
+  setPinned(list: PinList, nowMs: number, askedMs: number): void {
+    this.pins.setList(list);
     for (const entry of this.#protected) {
       const isDecided = (entry.protection?.persistedAtMs ?? 0) < askedMs || this.isPinned(entry);
-      if (!isDecided && entry.isProtected(nowMs)) continue;
-      entry.protection = null;
-      this.#protected.delete(entry);
+      if (isDecided || !entry.isProtected(nowMs)) this.endProtection(entry);
     }
     for (const entry of this.#parked.values()) {
-      if (files.has(fileIdOfBlock(entry.id))) continue;
-      this.#unpark(entry);
+      if (this.pins.hold(entry)) continue;
+      this.#parked.delete(entry);
       this.#idle.add(entry);
       entry.noteUsed(nowMs);
     }

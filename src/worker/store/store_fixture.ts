@@ -9,7 +9,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RockpoolError } from "../../base/common/errors.ts";
-import type { BlockId } from "../../base/common/ids.ts";
+import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { blockIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES } from "../../base/common/limits.ts";
 import { nodeWorld } from "../../base/world/node_world.ts";
@@ -21,11 +21,18 @@ import { BlockStore } from "./block_store.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
 import type { FileStatePort } from "./eviction/file_states.ts";
+import type { PinList } from "./eviction/pins.ts";
 
 export const id = (container: number, sequence = 0): BlockId =>
   blockIdOf(BigInt(container), sequence);
 export const quotaBytes = 8 * CHUNK_BYTES;
 export const allSafe: FileStatePort = { ask: async (blocks) => blocks.map(() => "safe") };
+
+/** A list of pinned files that wait to be persisted, to which no limit applies. */
+export const pinList = (unpersisted: ReadonlySet<InodeId> = new Set()): PinList => ({
+  unpersisted,
+  byUsers: new Set(),
+});
 
 export type Folder = { readonly path: string; readonly events: BlockStoreEvent[]; nowMs: number };
 

@@ -7,6 +7,7 @@ import type { BlockEntry } from "./block_entry.ts";
 import type { DirectorySpec, PlacementRequest } from "./directory_quotas.ts";
 import { LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { StorageTiers } from "./storage_tiers.ts";
+import { pinList } from "./store_fixture.ts";
 import { type Move, type MovePolicy, TierMoves } from "./tier_moves.ts";
 
 const id = (container: number): BlockId => blockIdOf(BigInt(container), 0);
@@ -127,7 +128,7 @@ test("a tier above its high watermark is emptied to the low one, its coldest blo
   assert.deepEqual(settle(tiers, moves), []);
   entries.push(write(tiers, 9, 10, { isPersisted: false }));
   read(tiers, entries[0] ?? assert.fail());
-  tiers.setPinned(new Set([fileIdOfBlock(id(2))]), 0, 0);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(2))])), 0, 0);
   assert.deepEqual(settle(tiers, moves), [1, 3, 4, 5, 6]);
   assert.equal(tiers.quotas.usageOf(0).usedBytes, 50);
 });
@@ -161,7 +162,7 @@ test("blocks leave a closed directory, pinned ones, too", () => {
   const tiers = new StorageTiers([directory(0, 100), directory(0, 100), directory(1, 100)]);
   const moves = new TierMoves(tiers, POLICY);
   const entries = [1, 2, 3].map((n) => write(tiers, n, 60, { isPersisted: false }));
-  tiers.setPinned(new Set([fileIdOfBlock(id(1))]), 0, 0);
+  tiers.setPinned(pinList(new Set([fileIdOfBlock(id(1))])), 0, 0);
   tiers.quotas.close(0);
   assert.deepEqual(settle(tiers, moves), []); // no other directory has space
   tiers.remove(entries[2] ?? assert.fail());
@@ -281,7 +282,11 @@ test("after any steps and moves the quotas hold and balance, and no needed block
             listed.delete(entry.id);
           } else if (action.kind === "pin") {
             pinned = action.containers;
-            tiers.setPinned(new Set(pinned.map((n) => fileIdOfBlock(id(n)))), nowMs, nowMs);
+            tiers.setPinned(
+              pinList(new Set(pinned.map((n) => fileIdOfBlock(id(n))))),
+              nowMs,
+              nowMs,
+            );
           } else if (action.kind === "close") {
             const open = tiers.quotas.all.filter((index) => !tiers.quotas.isClosed(index));
             if (open.length > 1) tiers.quotas.close(open[action.directory % open.length] ?? 0);

@@ -141,6 +141,12 @@ export class CacheJobs {
     const { source, ufs, blockId, lengthBytes, isPassive = false, findsHolders = false } = task;
     const { fetcher, fillsBlocks } = this.#deps;
     if (isInUfs(ufs)) {
+      if (this.#deps.store.isBeyondPinLimit(blockId, lengthBytes))
+        throw new RockpoolError(
+          "RESOURCE_EXHAUSTED",
+          `Block ${blockId} is not cached: pinned files take all space that this worker gives them`,
+          "Unpin files, or add cache space",
+        );
       const block = coldBlockOf(blockId, { ...ufs, blockSize: lengthBytes, noCache: false }, 0);
       const sources = { holder: source ?? undefined, isPeerOnly: isPassive && !fillsBlocks };
       const purpose = isPassive && source !== null ? "passive" : "load";

@@ -171,7 +171,8 @@ class Derivation {
     const { store, committer, counters } = this.#deps;
     const { id, lengthBytes: reserveBytes, mayOverflow } = this.#block;
     const options = { reserveBytes, isPinned: false };
-    if (mayOverflow) return openOverflowing(this.#deps, id, () => store.createWriter(id, options));
+    const create = () => store.createWriter(id, { ...options, mayOverflow });
+    if (mayOverflow) return openOverflowing(this.#deps, id, create);
     const extension = beginsWithBase ? await store.createExtension(this.#block) : null;
     const writer =
       extension ?? (await store.createWriter(id, { ...options, waitSignal: this.#signal }));

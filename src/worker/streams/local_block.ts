@@ -92,7 +92,7 @@ export function createLocalBlockHandler(
             isPinned,
             place: placeOf(request),
           };
-          write = await store.createLocal(blockId, options, mayOverflow);
+          write = await store.createLocal(blockId, { ...options, mayOverflow });
           localWrites.add(blockId, write);
           out.send({ path: write.path });
         } else if (request.onlyReserveSpace === true) {

@@ -352,7 +352,7 @@ function newBlockOf(command: WriteRequestCommand): BlockId {
 function createWriter(
   command: WriteRequestCommand,
   { store }: WriteDeps,
-  options: Wait | { readonly isExtra: boolean },
+  options: Wait | { readonly isExtra: boolean; readonly mayOverflow: true },
 ): Promise<BlockWriter> {
   return store.createWriter(newBlockOf(command), {
     reserveBytes: 0,
@@ -369,7 +369,8 @@ function openOverflowSink(
   isExtra: boolean,
 ): Promise<Sink> {
   const blockId = (command.id ?? -1n) as BlockId; // checked by `createWriter`
-  return openOverflowing(deps, blockId, () => createWriter(command, deps, { isExtra }));
+  const create = () => createWriter(command, deps, { isExtra, mayOverflow: true });
+  return openOverflowing(deps, blockId, create);
 }
 
 async function openBlockSink(

@@ -3,18 +3,16 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../../base/common/errors.ts";
-import type { WorkerNetAddress } from "../../../base/common/file_facts.ts";
-import type { BlockId, WorkerId } from "../../../base/common/ids.ts";
+import type { BlockId } from "../../../base/common/ids.ts";
 import { loadJobs } from "../../commands/load_job.ts";
-import type { WorkerInfo } from "../../model/api.ts";
 import { type LoadJob, loadJobRow } from "../../model/load_job.ts";
 import { ALICE, at, BOB, callBy, STATUS, until } from "../../namespace/master_fixture.ts";
 import { Proposer } from "../proposer.ts";
 import { createMaster, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { workerOf } from "../writes/workers_fixture.ts";
 import { CopyScheduler, type CopyTask } from "./copy_scheduler.ts";
 import { LoadJobs, type LoadRequest } from "./load_jobs.ts";
 
-const MIB = 2 ** 20;
 const PLAIN = { bytesPerSecond: null, isVerified: false, isPartialListing: false };
 const wish = (path: string, options: Partial<LoadRequest> = {}): LoadRequest => ({
   ...PLAIN,
@@ -22,19 +20,6 @@ const wish = (path: string, options: Partial<LoadRequest> = {}): LoadRequest => 
   path: at(path),
 });
 const TEXT = { format: "TEXT", isVerbose: true } as const;
-
-function workerOf(host: string): WorkerInfo {
-  const address: WorkerNetAddress = {
-    ...{ host, containerHost: "", rpcPort: 1, dataPort: 1, webPort: 1 },
-    ...{ domainSocketPath: "", tiers: [] },
-  };
-  return {
-    ...{ id: BigInt(host.slice(1)) as WorkerId, address, isLive: true, isDecommissioned: false },
-    ...{ lastContactMs: 0, startedMs: 0, buildVersion: "", buildRevision: "" },
-    ...{ vcpuCount: 1, blockCount: 0 },
-    tiers: [{ alias: "MEM", capacityBytes: 100 * MIB, usedBytes: 0 }],
-  };
-}
 
 /** Fetches until it is aborted. */
 const hang = (_host: string, _task: CopyTask, signal: AbortSignal) =>
@@ -46,7 +31,7 @@ const hang = (_host: string, _task: CopyTask, signal: AbortSignal) =>
 function setUp(master = createMaster(), hosts = ["w1", "w2"]) {
   const orders: { readonly host: string; readonly task: CopyTask }[] = [];
   const tool = {
-    workers: hosts.map(workerOf),
+    workers: hosts.map((host) => workerOf(host)),
     /** Called for each order; may throw or wait. */
     fetch: (_host: string, _task: CopyTask, _signal: AbortSignal): Promise<void> =>
       new Promise((resolve) => setImmediate(resolve)),
@@ -57,6 +42,7 @@ function setUp(master = createMaster(), hosts = ["w1", "w2"]) {
   const locationsOf = (id: BlockId) => master.locations.get(id) ?? [];
   const jobs = new LoadJobs({
     fileSystem: master.fileSystem,
+    room: master.room,
     blocks: { workers: () => tool.workers, locationsOf },
     scheduler: new CopyScheduler({
       async cacheBlock(worker, task, signal) {
@@ -434,4 +420,13 @@ test("a job loads the rest, and names a closed directory once", async () => {
     jobs.progress(root, at("/d"), TEXT),
     /SUCCEEDED.*Loaded: 1B.*Files Failed: 1\n.*\/d\/closed: permission denied/s,
   );
+});
+
+test("a job whose files do not fit into the cache is refused, and loads nothing", async () => {
+  const { master, jobs, orders } = setUp();
+  master.workers.push(workerOf("w1", 8));
+  for (const name of ["d/a", "d/b"]) master.put(name, "12345");
+  await assert.rejects(jobs.submit(root, wish("/d")), /needs 10B, and the cache has 8B/);
+  assert.deepEqual(orders, []);
+  assert.notEqual(await jobs.submit(root, wish("/d/a")), null);
 });

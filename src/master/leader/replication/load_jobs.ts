@@ -19,7 +19,7 @@ import { formatSize } from "../../../base/common/units.ts";
 import { preferHealthy } from "../../../base/common/worker_faults.ts";
 import type { KeyValueReader } from "../../../base/kv/kv.ts";
 import type { World } from "../../../base/world/ports.ts";
-import { deferred, Pauses } from "../../../base/world/waiting.ts";
+import { abortable, deferred, orTimeout, Pauses } from "../../../base/world/waiting.ts";
 import { loadJobs } from "../../commands/load_job.ts";
 import type { BlockMaster, Call, FileInfo, FileSystemMaster, WorkerInfo } from "../../model/api.ts";
 import {
@@ -33,6 +33,7 @@ import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { CacheRoom } from "../quotas/cache_room.ts";
 import { type CopyScheduler, type CopyTask, canHold } from "./copy_scheduler.ts";
 import { SeenFiles } from "./seen_files.ts";
 
@@ -66,6 +67,8 @@ const SLOT_WAIT_MAX_MS = 60_000;
  * would take long.
  */
 const WOKEN_AT_ONCE = 10;
+/** A job whose files take longer to list is accepted, and fails if they do not fit. */
+const CHECK_WAIT_MS = 2000;
 
 export type LoadRequest = Pick<LoadJob, "bytesPerSecond" | "isVerified" | "isPartialListing"> & {
   readonly path: Path;
@@ -81,6 +84,7 @@ export type LoadJobEvent = {
 export type LoadJobsParts = {
   readonly fileSystem: Pick<FileSystemMaster, "getStatus" | "listStatus">;
   readonly blocks: Pick<BlockMaster, "workers" | "locationsOf">;
+  readonly room: Pick<CacheRoom, "checkLoad">;
   readonly rows: KeyValueReader;
   readonly scheduler: CopyScheduler;
   readonly proposer: Pick<Proposer, "propose">;
@@ -141,7 +145,7 @@ export class LoadJobs {
    * Starts a job, or changes the options of a running job for the same path.
    * @returns its id; null when a job for the path was already running
    * @throws RockpoolError NOT_FOUND; PERMISSION_DENIED when the caller may not read the path, or
-   * the job belongs to another user
+   * the job belongs to another user; FAILED_PRECONDITION when the cache has no room
    */
   async submit(call: Call, request: LoadRequest): Promise<string | null> {
     const { path } = request;
@@ -172,13 +176,15 @@ export class LoadJobs {
       ...{ state: "RUNNING", startedMs, endedMs: 0, reason: "", counts: NO_COUNTS },
     };
     this.#submitted.add(path);
+    const check = this.#checkRoom(job);
     try {
+      await orTimeout(check, CHECK_WAIT_MS, this.#parts.world);
       await this.#put(job);
     } finally {
       this.#submitted.delete(path);
     }
     // This master may have lost and regained leadership meanwhile, and started the job in start().
-    if (this.#leadership.isHeld && !this.#runs.has(path)) this.#begin(job);
+    if (this.#leadership.isHeld && !this.#runs.has(path)) this.#begin(job, check);
     return job.id;
   }
 
@@ -218,7 +224,11 @@ export class LoadJobs {
     await this.#parts.proposer.propose(SYSTEM, { kind: "putLoadJob", job });
   }
 
-  #begin(job: LoadJob): void {
+  #checkRoom(job: LoadJob): Promise<void> {
+    return this.#parts.room.checkLoad(callOf(job), job.path as Path); // checked by `submit`
+  }
+
+  #begin(job: LoadJob, check = this.#checkRoom(job)): void {
     const run: Run = {
       ...{ job: { ...job, counts: NO_COUNTS }, abort: new AbortController() },
       ...{
@@ -230,13 +240,14 @@ export class LoadJobs {
     };
     this.#runs.set(job.path, run);
     // Rejects only on a bug, which must end the process.
-    run.ended = this.#run(run);
+    run.ended = this.#run(run, check);
   }
 
-  async #run(run: Run): Promise<boolean> {
+  async #run(run: Run, check: Promise<void>): Promise<boolean> {
     const { signal } = run.abort;
     let end: Pick<LoadJob, "state" | "reason">;
     try {
+      await abortable(check, signal);
       await this.#loadAll(run);
       end = { state: "SUCCEEDED", reason: "" };
     } catch (error) {
@@ -311,14 +322,13 @@ export class LoadJobs {
     );
   }
 
-  #list({ user, groups, isSuperuser, path }: LoadJob) {
-    const call: Call = { principal: { user, groups, isSuperuser }, operationId: null };
+  #list(job: LoadJob) {
     const options = {
       isRecursive: true,
       loadMetadata: "once",
       isShown: false,
     } as const;
-    return this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted
+    return this.#parts.fileSystem.listStatus(callOf(job), job.path as Path, options); // checked when it was submitted
   }
 
   /** @returns the entries that the listing left out, as one line; null for none */
@@ -515,6 +525,10 @@ async function* tolerateGaps<T>(
     if (!namesOmissions(error)) throw error;
     onIncomplete(error);
   }
+}
+
+function callOf({ user, groups, isSuperuser }: LoadJob): Call {
+  return { principal: { user, groups, isSuperuser }, operationId: null };
 }
 
 function shortReason(error: unknown): string {

@@ -12,6 +12,19 @@ import type { ReplicationTarget, ReplicationTargets } from "./replication_keeper
 /** About two milliseconds of work. */
 const INDEX_ROWS = 250;
 
+/** Pinned files and those with numbers of copies, in order of their ids. */
+export function filesWithLimits(
+  view: MasterState["view"],
+  afterFileId: InodeId | null,
+  limit: number,
+): readonly InodeId[] {
+  const ids = new Set([
+    ...view.pinnedFiles(afterFileId, limit),
+    ...view.filesWithCopies(afterFileId, limit).map(({ fileId }) => fileId),
+  ]);
+  return [...ids].sort((a, b) => (a < b ? -1 : 1)).slice(0, limit);
+}
+
 export class NamespaceReplicationTargets implements ReplicationTargets {
   readonly #state: Pick<MasterState, "view" | "extendIndexes">;
 
@@ -25,12 +38,7 @@ export class NamespaceReplicationTargets implements ReplicationTargets {
   }
 
   fileIds(afterFileId: InodeId | null, limit: number): readonly InodeId[] {
-    const { view } = this.#state;
-    const ids = new Set([
-      ...view.pinnedFiles(afterFileId, limit),
-      ...view.filesWithCopies(afterFileId, limit).map(({ fileId }) => fileId),
-    ]);
-    return [...ids].sort((a, b) => (a < b ? -1 : 1)).slice(0, limit);
+    return filesWithLimits(this.#state.view, afterFileId, limit);
   }
 
   targetsOf(fileId: InodeId): ReplicationTarget | null {

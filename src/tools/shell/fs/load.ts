@@ -123,12 +123,13 @@ class OrderedOutput {
 
 /**
  * Loads all files at and below a path, even if some fail.
- * @throws PartialFailure
+ * @throws PartialFailure; RockpoolError FAILED_PRECONDITION when the cache has no room
  */
 export async function loadTree(console: Console, target: Target, isLocal: boolean): Promise<void> {
   const { files, path } = target;
   const { signal } = console;
   const top = { ...(await statusOf(target)), path };
+  await files.quotas.checkLoad(path, { signal });
   const progress = new Progress(console);
   const teller = new OrderedOutput({ ...console, out: (text) => progress.printAbove(text) });
   const omissions = new Omissions();

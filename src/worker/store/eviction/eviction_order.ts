@@ -12,6 +12,15 @@
  */
 import type { BlockEntry } from "../block_entry.ts";
 
+/** Longer than an epoch of training, or the pause of a daily job. */
+export const ABANDONED_MS = 25 * 60 * 60_000;
+
+/**
+ * The blocks that a new one may displace. "spare": those of `ExtrasFirst.spare`. "cold": all but
+ * the hot set.
+ */
+export type Reach = "spare" | "cold" | "all";
+
 export interface EvictionOrder {
   /** If the order merges several lists: these, each with the least recently used block first. */
   readonly lists?: readonly Iterable<BlockEntry>[];
@@ -19,6 +28,9 @@ export interface EvictionOrder {
   add(entry: BlockEntry): void;
   delete(entry: BlockEntry): void;
   noteEvicted?(entry: BlockEntry): void;
+  readonly hasHotSet?: boolean;
+  /** If the order knows a hot set: the other blocks, next to be evicted first. */
+  cold?(): Iterable<BlockEntry>;
   /** Blocks, next to be evicted first. The caller may delete the block that it was just given. */
   [Symbol.iterator](): Iterator<BlockEntry>;
 }
@@ -185,4 +197,18 @@ function sink(heap: Node[], from: number): void {
     at = below;
   }
   place(heap, at, node);
+}
+
+/** Merges two lists by the logical time of the last use. */
+export function* oldestFirst(
+  one: Iterable<BlockEntry>,
+  other: Iterable<BlockEntry>,
+): Generator<BlockEntry> {
+  const others = other[Symbol.iterator]();
+  let next = others.next();
+  for (const entry of one) {
+    for (; !next.done && next.value.usedAt < entry.usedAt; next = others.next()) yield next.value;
+    yield entry;
+  }
+  for (; !next.done; next = others.next()) yield next.value;
 }

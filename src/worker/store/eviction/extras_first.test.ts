@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { blockIdOf } from "../../../base/common/ids.ts";
 import { StorageTiers } from "../storage_tiers.ts";
-import { LrfuOrder, LruOrder } from "./eviction_order.ts";
-import { ABANDONED_MS } from "./extras_first.ts";
+import { ABANDONED_MS, LrfuOrder, LruOrder } from "./eviction_order.ts";
 import { LirsOrder } from "./lirs_order.ts";
 
 const ORDERS = {
@@ -22,7 +21,7 @@ for (const [name, orderOf] of Object.entries(ORDERS))
     const add = (letters: string) => {
       for (const letter of letters) {
         const [id, isExtra] = [blockIdOf(0n, letter.charCodeAt(0)), letter < "a"];
-        if (tiers.reserve(1, nowMs, 0, {}, isExtra) === null) continue;
+        if (tiers.reserve(1, nowMs, 0, {}, isExtra ? "spare" : "all") === null) continue;
         const block = { id, directory: 0, lengthBytes: 1, isOnProbation: true, isExtra };
         tiers.noteExpendable(tiers.commit(block, 1, 0), nowMs);
         tiers.get(id)?.noteServed(1);

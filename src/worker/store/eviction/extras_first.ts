@@ -7,10 +7,8 @@
  */
 import { RockpoolError } from "../../../base/common/errors.ts";
 import type { BlockEntry } from "../block_entry.ts";
-import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
+import { ABANDONED_MS, type EvictionOrder, LruOrder, type Reach } from "./eviction_order.ts";
 
-/** Longer than an epoch of training, or the pause of a daily job. */
-export const ABANDONED_MS = 25 * 60 * 60_000;
 /** An extra replica that was read ahead waits this long for its reader. */
 const UNREAD_MS = 5000;
 
@@ -42,6 +40,20 @@ export class ExtrasFirst implements EvictionOrder {
   *[Symbol.iterator](): Iterator<BlockEntry> {
     yield* this.#extras;
     yield* this.#others;
+  }
+
+  get hasHotSet(): boolean {
+    return this.#others.hasHotSet === true;
+  }
+
+  *cold(): Iterable<BlockEntry> {
+    yield* this.#extras;
+    yield* this.#others.cold?.() ?? this.#others;
+  }
+
+  within(reach: Reach, nowMs: number): Iterable<BlockEntry> {
+    if (reach === "spare") return this.spare(nowMs);
+    return reach === "cold" ? this.cold() : this;
   }
 
   /** The blocks that an extra replica may displace, in that order. */

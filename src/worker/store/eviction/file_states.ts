@@ -22,11 +22,12 @@ import { UserRights } from "../../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";
 
 /**
- * "safe": the block may go; this never changes. "needed": the file is not persisted. "persisting":
- * it is about to be persisted. "writing": it is still being written, and may be persisted after
- * that. "unknown": no master answered.
+ * "safe": the block may go unless it is pinned; this never changes. "unpinned": the same, and its
+ * file is not pinned at present. "needed": the file is not persisted. "persisting": it is about to
+ * be persisted. "writing": it is still being written, and may be persisted after that. "unknown":
+ * no master answered.
  */
-export type FileState = "safe" | "needed" | "persisting" | "writing" | "unknown";
+export type FileState = "safe" | "unpinned" | "needed" | "persisting" | "writing" | "unknown";
 
 /** A question for an eviction makes the leader persist the files of staging directories. */
 export type Purpose = "eviction" | "other";
@@ -100,9 +101,9 @@ export class FileStates implements FileStatePort {
     );
     return blockIds.map((id) => {
       const { state, storedRevision } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
-      if (isBlockStored(id, storedRevision)) return "safe";
+      if (isBlockStored(id, storedRevision)) return isSafe(state) ? state : "safe";
       // A persisted file may have an edit under way.
-      return state === "safe" ? "writing" : state;
+      return isSafe(state) ? "writing" : state;
     });
   }
 
@@ -133,7 +134,7 @@ export class FileStates implements FileStatePort {
         ANSWER_MAX_MS,
         { timers: this.#timers },
       );
-      if (answer.state !== "safe") this.#remember(fileId, answer);
+      if (!isSafe(answer.state)) this.#remember(fileId, answer);
       return answer;
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
@@ -185,8 +186,12 @@ export class FileStates implements FileStatePort {
   }
 }
 
-function stateOf({ persistenceState, completed }: Partial<FileInfo>): FileState {
-  if (persistenceState === "PERSISTED") return "safe";
+export function isSafe(state: FileState): boolean {
+  return state === "safe" || state === "unpinned";
+}
+
+function stateOf({ persistenceState, completed, pinned }: Partial<FileInfo>): FileState {
+  if (persistenceState === "PERSISTED") return pinned === false ? "unpinned" : "safe";
   if (persistenceState === "TO_BE_PERSISTED") return "persisting";
   return completed === false ? "writing" : "needed";
 }

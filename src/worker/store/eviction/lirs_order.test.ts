@@ -16,14 +16,15 @@ function cache() {
     [{ level: 0, mediumType: "MEM", quotaBytes }],
     new LirsOrder(() => tiers),
   );
-  return (numbers: readonly number[], isOnProbation = true) => {
+  return (numbers: readonly number[], isLoad = false) => {
+    const standing = { isOnProbation: !isLoad, isProven: isLoad };
     const hits = numbers.filter((number) => {
       const id = blockIdOf(BigInt(number), 0);
       const cached = tiers.get(id);
       if (cached === undefined) assert.equal(tiers.reserve(BLOCK_BYTES, 1, 0)?.kind, "placed");
       const entry =
         cached ??
-        tiers.commit({ id, directory: 0, lengthBytes: BLOCK_BYTES, isOnProbation }, BLOCK_BYTES, 0);
+        tiers.commit({ id, directory: 0, lengthBytes: BLOCK_BYTES, ...standing }, BLOCK_BYTES, 0);
       tiers.noteExpendable(entry, 1);
       for (let piece = 0; piece < 4; piece++) {
         tiers.use(entry);
@@ -68,10 +69,10 @@ test("a new dataset above the cache's size takes over from an abandoned one", ()
   assert.ok((hits.at(-1) ?? 0) >= 0.5, hits.join());
 });
 
-test("loaded or written blocks displace a former hot set at once", () => {
+test("loaded blocks displace a former hot set at once", () => {
   const read = cache();
   for (let pass = 0; pass < 2; pass++) read(blocks(0, CACHE_BLOCKS));
   read(blocks(500, 50));
-  read(blocks(1000, CACHE_BLOCKS), false);
+  read(blocks(1000, CACHE_BLOCKS), true);
   assert.equal(read(blocks(1000, CACHE_BLOCKS)), 1);
 });

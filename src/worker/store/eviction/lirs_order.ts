@@ -1,22 +1,25 @@
 /**
  * An order of eviction that survives scans and loops, after LIRS (Jiang and Zhang, 2002).
  *
- * Pure. A block that a read brings in is on probation. Such blocks displace only each other, as
- * long as the main list keeps to its share of the cache. A block joins the main list
+ * Pure. A block is in one of three lists:
  *
- * - at once, if it was written or loaded;
- * - when it has served clearly more bytes than it has. Uses are not counted, since one scan may
- *   open a block a thousand times;
- * - when it returns after its eviction, and the coldest main block has been unused for much longer.
+ * - *Proven* blocks have served clearly more bytes than they have, or were loaded on request. Uses
+ *   are not counted, since one scan may open a block a thousand times. A block is also proven when
+ *   it returns after its eviction, and the coldest one that stayed has been unused for much longer.
  *   So a new working set takes over within a few passes, but a loop that is larger than the cache
- *   keeps the same part cached, where LRU would keep none;
- * - while the main list is far below its share.
+ *   keeps the same part cached, where LRU would keep none.
+ * - *Residents* were written, or were read while the cache had room. New output displaces them.
+ * - Other blocks that a read brings in are on *probation*. They displace only each other, as long
+ *   as the first two lists keep to their share of the cache.
+ *
+ * The hot set consists of the proven blocks within that share, unless they are abandoned. It is
+ * evicted last.
  * @module
  */
 import { type BlockId, isPartialId, wholeIdOf } from "../../../base/common/ids.ts";
 import { mixBits } from "../../../base/common/placement.ts";
 import type { BlockEntry } from "../block_entry.ts";
-import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
+import { ABANDONED_MS, type EvictionOrder, LruOrder, oldestFirst } from "./eviction_order.ts";
 
 const MAIN_SHARE = 0.9;
 /** Lower than MAIN_SHARE, because blocks in use are in neither list. */
@@ -27,23 +30,32 @@ const REUSE_FACTOR = 1.5;
 const AGE_FACTOR = 3;
 const HISTORY_SLOTS_MIN = 4096;
 
-type CacheSize = { readonly evictableCapacityBytes: number; readonly blockCount: number };
+export type CacheState = {
+  readonly evictableCapacityBytes: number;
+  /** The part of it that holds only copies. */
+  readonly neededBytes: number;
+  readonly blockCount: number;
+  readonly nowMs: number;
+};
 
 export class LirsOrder implements EvictionOrder {
-  readonly #main = new LruOrder();
+  readonly #proven = new LruOrder();
+  readonly #residents = new LruOrder();
   readonly #probation = new LruOrder();
-  readonly lists = [this.#probation, this.#main];
+  readonly lists = [this.#probation, this.#residents, this.#proven];
   readonly #history = new History();
-  readonly #size: () => CacheSize;
+  readonly #cache: () => CacheState;
   #now = 0;
 
-  constructor(size: () => CacheSize) {
-    this.#size = size;
+  constructor(cache: () => CacheState) {
+    this.#cache = cache;
   }
 
   add(entry: BlockEntry): void {
     this.delete(entry);
-    if (entry.isOnProbation && this.#hasPassed(entry)) entry.isOnProbation = false;
+    entry.isProven ||= this.#isReused(entry);
+    if (entry.isOnProbation && (entry.isProven || this.#hasRoomFor(entry)))
+      entry.isOnProbation = false;
     entry.usedAt = ++this.#now;
     this.#listOf(entry).add(entry);
   }
@@ -53,15 +65,19 @@ export class LirsOrder implements EvictionOrder {
   }
 
   noteEvicted(entry: BlockEntry): void {
-    this.#history.growTo(this.#size().blockCount);
+    this.#history.growTo(this.#cache().blockCount);
     this.#history.set(wholeIdOf(entry.id), entry.usedAt);
   }
 
-  *[Symbol.iterator](): Iterator<BlockEntry> {
-    let excessBytes = this.#main.bytes - MAIN_SHARE * this.#size().evictableCapacityBytes;
+  get hasHotSet(): boolean {
+    return this.#proven.oldest !== null;
+  }
+
+  *cold(): Iterable<BlockEntry> {
+    let excessBytes = this.#mainBytes - MAIN_SHARE * this.#cache().evictableCapacityBytes;
     const probation = this.#probation[Symbol.iterator]();
     let next = probation.next();
-    for (const entry of this.#main) {
+    for (const entry of oldestFirst(this.#residents, this.#formerlyHot())) {
       for (
         ;
         !next.done && (excessBytes <= 0 || next.value.usedAt < entry.usedAt);
@@ -74,21 +90,50 @@ export class LirsOrder implements EvictionOrder {
     for (; !next.done; next = probation.next()) yield next.value;
   }
 
+  *[Symbol.iterator](): Iterator<BlockEntry> {
+    const given = new Set<BlockEntry>();
+    for (const entry of this.cold()) {
+      if (entry.isProven) given.add(entry);
+      yield entry;
+    }
+    for (const entry of this.#proven) if (!given.has(entry)) yield entry;
+  }
+
+  /** The proven blocks that are not in the hot set. */
+  *#formerlyHot(): Iterable<BlockEntry> {
+    const { evictableCapacityBytes, neededBytes, nowMs } = this.#cache();
+    let excessBytes = this.#proven.bytes - MAIN_SHARE * (evictableCapacityBytes - neededBytes);
+    for (const entry of this.#proven) {
+      if (excessBytes <= 0 && entry.isUsedSince(nowMs - ABANDONED_MS)) return;
+      excessBytes -= entry.lengthBytes;
+      yield entry;
+    }
+  }
+
+  get #mainBytes(): number {
+    return this.#proven.bytes + this.#residents.bytes;
+  }
+
   #listOf(entry: BlockEntry): LruOrder {
-    return entry.isOnProbation ? this.#probation : this.#main;
+    if (entry.isProven) return this.#proven;
+    return entry.isOnProbation ? this.#probation : this.#residents;
   }
 
   #isBackSoon(id: BlockId): boolean {
     const lastUsedAt = this.#history.get(wholeIdOf(id));
-    const coldestAge = this.#now - (this.#main.oldest?.usedAt ?? -Infinity);
+    const coldest = [this.#proven, this.#residents].flatMap(({ oldest }) => oldest?.usedAt ?? []);
+    const coldestAge = coldest.length === 0 ? Infinity : this.#now - Math.min(...coldest);
     return lastUsedAt > 0 && AGE_FACTOR * (this.#now - lastUsedAt) < coldestAge;
   }
 
-  #hasPassed({ id, lengthBytes, servedBytes, usedAt }: BlockEntry): boolean {
+  #isReused({ id, lengthBytes, servedBytes, usedAt, isOnProbation }: BlockEntry): boolean {
     if (servedBytes > REUSE_FACTOR * lengthBytes) return true;
-    if (usedAt === 0 && this.#isBackSoon(id)) return true;
-    const fillBytes = FILL_SHARE * this.#size().evictableCapacityBytes;
-    return !isPartialId(id) && this.#main.bytes + lengthBytes <= fillBytes;
+    return isOnProbation && usedAt === 0 && this.#isBackSoon(id);
+  }
+
+  #hasRoomFor({ id, lengthBytes }: BlockEntry): boolean {
+    const fillBytes = FILL_SHARE * this.#cache().evictableCapacityBytes;
+    return !isPartialId(id) && this.#mainBytes + lengthBytes <= fillBytes;
   }
 }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { blockIdOf } from "../../../base/common/ids.ts";
 import { nodeWorld } from "../../../base/world/node_world.ts";
 import { StorageTiers } from "../storage_tiers.ts";
+import { pinList } from "../store_fixture.ts";
 import type { FileState } from "./file_states.ts";
 import { SpaceAllocator } from "./space_allocator.ts";
 
@@ -13,7 +14,7 @@ for (const state of ["needed", "safe"] satisfies FileState[])
     const tiers = new StorageTiers([{ level: 0, mediumType: "MEM", quotaBytes: BLOCKS }]);
     for (let n = 0; n < BLOCKS; n++)
       tiers.adopt({ id: blockIdOf(BigInt(n), 0), directory: 0, lengthBytes: 1 });
-    tiers.setPinned(new Set(), 0, 0);
+    tiers.setPinned(pinList(), 0, 0);
     let rounds = 0;
     const space = new SpaceAllocator({
       ...{ tiers, name: "MEM", moveAway: async () => false, unfinished: () => [] },

@@ -8,6 +8,9 @@
  * come again, with pinned blocks also while the under store is away for some minutes. Writers that
  * only wait for each other's space are refused one by one, until the others can go on
  * (waiting_writers.ts).
+ *
+ * A search begins with the cold blocks. Output displaces the hot set only if it can neither go to
+ * the under store, nor wait for earlier output to get there.
  * @module
  */
 
@@ -18,9 +21,10 @@ import { sleep } from "../../../base/world/waiting.ts";
 import type { BlockEntry, Placement, Questions } from "../block_entry.ts";
 import type { StorageTiers } from "../storage_tiers.ts";
 import { AwaitedFiles } from "./awaited_files.ts";
+import type { Reach } from "./eviction_order.ts";
 import { NO_SPARE_SPACE } from "./extras_first.ts";
 import type { FileState, FileStatePort, Purpose } from "./file_states.ts";
-import { NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
+import { isSafe, NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
 import { type Outlook, WaitingWriters } from "./waiting_writers.ts";
 
 /**
@@ -54,6 +58,25 @@ export const STORE_OUTAGE_MS = 15 * 60_000;
 const SETTLE_MS = 3_000;
 const LOOK_INTERVAL_MS = 250;
 
+/** A writer spares the hot set for at most this long. It is well below WAIT_MAX_MS. */
+const SPARING_MAX_MS = 10_000;
+
+const NO_COLD_SPACE = new RockpoolError(
+  "RESOURCE_EXHAUSTED",
+  "The cache has no space besides its hot data",
+);
+
+/** Why a block wants space. "extra": an extra replica, for which no block is moved. */
+export type Need = "extra" | "read" | "load" | "write" | "overflowingWrite";
+
+const FIRST_REACH = {
+  extra: "spare",
+  read: "cold",
+  load: "all",
+  write: "cold",
+  overflowingWrite: "cold",
+} as const satisfies Record<Need, Reach>;
+
 export type SpaceRequest = {
   readonly blockId: BlockId;
   readonly bytes: number;
@@ -69,8 +92,8 @@ export type SpaceRequest = {
   readonly openBytes?: number | undefined;
   /** Whether the block is written with pin-on-create; false when left out. */
   readonly isPinned?: boolean;
-  /** Whether it is an extra replica, for which no block is moved. */
-  readonly isExtra?: boolean;
+  /** "write" when left out. */
+  readonly need?: Need;
 };
 
 export type SpaceAllocatorDeps = {
@@ -117,6 +140,9 @@ export class SpaceAllocator {
    * when there are none.
    */
   #storeStill: { readonly sinceMs: number; seenMs: number } | null = null;
+  #writtenAtMs = -Infinity;
+  /** When a writer first found no cold space since bytes last arrived in the under store. */
+  #sparingSinceMs: number | null = null;
 
   constructor(deps: SpaceAllocatorDeps) {
     this.#deps = deps;
@@ -131,6 +157,7 @@ export class SpaceAllocator {
   /** Notes that bytes of complete files arrived in the under store, which takes the others, too. */
   noteProgress(): void {
     this.#storeStill = null;
+    this.#sparingSinceMs = null;
     this.noteWriteThrough();
   }
 
@@ -165,25 +192,31 @@ export class SpaceAllocator {
    */
   async make(
     request: SpaceRequest,
-    charge: (nowMs: number, askBeforeMs: number) => Placement | Questions | null,
+    charge: (nowMs: number, askBeforeMs: number, reach: Reach) => Placement | Questions | null,
     take: (placement: Placement) => Promise<void>,
   ): Promise<number> {
     const beganMs = this.#clock.monotonicMs();
     let search = this.newSearch();
     let endWait: ReturnType<WaitingWriters["add"]> | null = null;
     let refusedMs: number | null = null;
+    const { need = "write" } = request;
+    let reach: Reach = FIRST_REACH[need];
+    if (need === "write" || need === "overflowingWrite") this.#writtenAtMs = beganMs;
     try {
       for (;;) {
         const nowMs = this.#clock.monotonicMs();
-        const outcome = charge(nowMs, search.askBeforeMs);
+        const outcome = charge(nowMs, search.askBeforeMs, reach);
         if (outcome?.kind === "asking") await search.ask(outcome.blocks);
         else if (outcome !== null) {
           if (endWait === null) this.#writers.forget(request.blockId);
           if (!this.#writers.holders(nowMs).has(fileIdOfBlock(request.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
-        } else if (request.isExtra === true) {
+        } else if (reach === "spare") {
           throw NO_SPARE_SPACE;
+        } else if (reach === "cold") {
+          if (await this.#awaitsColdSpace(request, beganMs)) search = this.newSearch();
+          else reach = "all";
         } else if (!(await this.#deps.moveAway(request.bytes, this.#candidates(request)))) {
           const isWaiting = endWait !== null;
           if (request.waitSignal !== undefined)
@@ -224,10 +257,10 @@ export class SpaceAllocator {
     try {
       await this.make(
         request,
-        (nowMs, askBeforeMs) => {
+        (nowMs, askBeforeMs, reach) => {
           // Also charges the space that is free by the books: on the full disk it is taken.
           chargedBytes = Math.max(0, quotas.freeBytes(directory)) + request.bytes;
-          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs, request.isExtra);
+          return this.#tiers.extend(directory, chargedBytes, nowMs, askBeforeMs, reach);
         },
         take,
       );
@@ -236,6 +269,31 @@ export class SpaceAllocator {
       return false;
     }
     quotas.release(directory, chargedBytes);
+    return true;
+  }
+
+  /**
+   * Pauses while output that is on its way to the under store holds the cold space.
+   * @returns false when the block may displace the hot set
+   * @throws RockpoolError RESOURCE_EXHAUSTED when the block can do without the cache
+   */
+  async #awaitsColdSpace(request: SpaceRequest, beganMs: number): Promise<boolean> {
+    const { need, waitSignal } = request;
+    if (!this.#tiers.hasHotSet) return false;
+    const nowMs = this.#clock.monotonicMs();
+    if (need === "read") {
+      // Writers would displace this block in turn, and so the hot set piece by piece.
+      if (nowMs - this.#writtenAtMs < SETTLE_MS) throw NO_COLD_SPACE;
+      return false;
+    }
+    if (need === "overflowingWrite") throw NO_COLD_SPACE;
+    this.#sparingSinceMs ??= nowMs;
+    const isStalled = nowMs - this.#sparingSinceMs >= SETTLE_MS;
+    if (waitSignal === undefined || isStalled || nowMs - beganMs >= SPARING_MAX_MS) return false;
+    const { isPersisting } = await this.#askOthers(false);
+    const hasProgressed = this.#sparingSinceMs === null;
+    if (!isPersisting && !hasProgressed && !this.#tiers.isSettling(nowMs)) return false;
+    await this.#pause(request);
     return true;
   }
 
@@ -327,8 +385,7 @@ export class SpaceAllocator {
         mayComeFree ||= bytes === null;
       }
       // A wait that has begun goes on while a new leader is being elected.
-      mayComeFree ||=
-        state === "safe" || state === "persisting" || (state === "unknown" && isWaiting);
+      mayComeFree ||= isSafe(state) || state === "persisting" || (state === "unknown" && isWaiting);
     }
     return { mayComeFree, isPersisting, writing, writingBytes, takenBytes };
   }
@@ -402,12 +459,13 @@ export class SpaceSearch {
  * Notes the state of a block's file. @returns whether the block may be evicted from now on
  */
 function tell(tiers: StorageTiers, block: BlockEntry, state: FileState, nowMs: number): boolean {
-  if (state === "safe") tiers.noteExpendable(block, nowMs);
+  if (state === "unpinned") tiers.endProtection(block);
+  if (isSafe(state)) tiers.noteExpendable(block, nowMs);
   else if (state === "needed") tiers.noteNeeded(block, nowMs);
   // The state will change soon: noted as older, so that the block is asked about again earlier.
   else if (state !== "unknown")
     tiers.noteNeeded(block, nowMs - NEEDED_TTL_MS + PERSISTING_TTL_MS, false);
-  return state === "safe";
+  return isSafe(state);
 }
 
 /** The error for a writer that finds no space. It says what takes the space. */

@@ -20,6 +20,7 @@ import {
   listing,
   open,
   pattern,
+  pinList,
   read,
   start,
   write,
@@ -43,7 +44,7 @@ function leader(state: FileState) {
 /** With a list of pinned files that protects nothing. */
 async function openLed(folder: Folder, files: FileStatePort, disk = nodeDisk()) {
   const store = await open(folder, disk, QUOTA, false, files);
-  store.setPinned(new Set(), folder.nowMs);
+  store.setPinned(pinList(), folder.nowMs);
   return store;
 }
 
