@@ -539,7 +539,16 @@ export class FileSystem {
     // A link shows the blocks of the file behind it. Other special files have none.
     const hasContent = seen.type === "file" || seen.isDirectory || seen.blocks.length > 0;
     const file = hasContent ? await this.#readable(path, options) : seen;
-    return loadFile(this.#context, file, options.isLocal ?? false, signalOf(options));
+    const afterRead = async (offsetBytes: number) => {
+      const opened = await this.openFile(path, { ...options, readType: "NO_CACHE" });
+      await opened.readAt(offsetBytes, 1, options);
+      return this.#readable(path, options);
+    };
+    const { isLocal = false } = options;
+    return loadFile(
+      { context: this.#context, isLocal, signal: signalOf(options), afterRead },
+      file,
+    );
   }
 
   /** Like `load`, for many files that the caller has listed. */

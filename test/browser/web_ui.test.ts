@@ -23,6 +23,7 @@ const MASTER_PAGES = [
   ["data", "In-Alluxio data"],
   ["workers", "Workers"],
   ["masters", "Masters"],
+  ["health", "Health"],
   ["raft", "Raft"],
   ["mounts", "Mounts"],
   ["configuration", "Configuration"],
@@ -327,7 +328,7 @@ test("the overview shows the cluster's health, and no fail-over before one", { s
   const tab = await Tab.open(browser, {});
   const web = await leaderWeb();
   await tab.show(web, "overview", "Overview");
-  for (const text of ["Hit rate", "Persist backlog", "Hottest directories", "up"])
+  for (const text of ["Hit rate", "Persist backlog", "up"])
     await tab.page.getByText(text, { exact: true }).first().waitFor();
   const shownCount = await tab.page.getByText("Last fail-over").count();
   // A busy machine may have caused a real one.

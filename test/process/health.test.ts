@@ -21,7 +21,7 @@ let store = "";
 
 const get = (path: string) => fetch(`http://localhost:${cluster.node("master", 1).webPort}${path}`);
 const health = async () =>
-  (await (await get("/api/v1/rockpool/health")).json()) as HealthWithHistory;
+  (await (await get("/api/v1/rockpool/problems")).json()) as HealthWithHistory;
 const scrape = async () => (await get("/metrics/prometheus/")).text();
 
 before(async () => {
@@ -111,4 +111,45 @@ test("the master keeps a history, with the hottest directories", async () => {
     ["/lake/hot"],
   );
   assert.ok(history.some(({ missBytes }) => missBytes > 0));
+});
+
+test("a file that is only in the cache is named, except to callers without a login", async () => {
+  await files.writeFile("/secret-name", "x", { writeType: "MUST_CACHE" });
+  const { stdout } = await cluster.cli("info", "report");
+  assert.match(stdout, /WARNING: 1 file is only in the cache.*\n.*fs persist.*\n +- \/secret-name/);
+  const open = await (await get("/api/v1/rockpool/health")).text();
+  assert.match(open, /1 file is only in the cache/);
+  assert.doesNotMatch(open, /secret-name|\/lake\/hot/);
+  await files.delete("/secret-name");
+  assert.doesNotMatch((await cluster.cli("info", "report")).stdout, /only in the cache/);
+});
+
+test("a silent worker is named, and a load waits for it", async () => {
+  writeFileSync(join(store, "hot", "cold"), "cold");
+  await files.getStatus("/lake/hot/cold", { loadMetadata: "ALWAYS" });
+  const fresh = await FileSystem.connect({ masters: cluster.masters });
+  const isNamed = async () => (await health()).problems.some(({ text }) => /^Silent/.test(text));
+  cluster.kill("worker", 1, "SIGSTOP");
+  const load = fresh.load("/lake/hot/cold").finally(() => fresh.close());
+  const named = cluster.until("the worker is named", isNamed);
+  const resumed = named.finally(() => cluster.kill("worker", 1, "SIGCONT"));
+  const [outcome] = await Promise.all([load, resumed]);
+  assert.equal(outcome, "loaded");
+  await cluster.until("the worker is back", async () => !(await isNamed()));
+});
+
+test("a load waits for the worker of a cache-only file to register with a new master", async () => {
+  await files.writeFile("/only", "x", { writeType: "MUST_CACHE" });
+  cluster.kill("worker", 1, "SIGSTOP");
+  const restart = async () => {
+    cluster.kill("master", 1, "SIGKILL");
+    await cluster.until("it is down", () => !cluster.isRunning("master", 1));
+    await cluster.startProcess("master", 1);
+    const load = files.load("/only");
+    load.catch(() => {}); // awaited below
+    assert.deepEqual((await files.getStatus("/only")).blocks[0]?.locations, []);
+    return { load };
+  };
+  const { load } = await restart().finally(() => cluster.kill("worker", 1, "SIGCONT"));
+  assert.equal(await load, "cached");
 });

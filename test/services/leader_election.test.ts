@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError } from "../../src/base/common/errors.ts";
+import { ignoring, isRockpoolError } from "../../src/base/common/errors.ts";
 import { nodeWorld } from "../../src/base/world/node_world.ts";
 import type { World } from "../../src/base/world/ports.ts";
 import type { Elector } from "../../src/consensus/ufs_journal/elector.ts";
@@ -268,6 +268,36 @@ describe("election on one ZooKeeper server", { skip }, () => {
     await until("it stands again", () => b.seen.join() === "b:1 self chosen,a:1");
     assert.match(a.told[1] ?? "", /somebody removed its node/);
   });
+
+  for (const removed of ["", "/election", "/leader"])
+    test(`after a deleteall of /alluxio${removed}, a new leader is announced`, async (t) => {
+      const { add, ...paths } = scene(t);
+      const masters = [await add("a:1"), await add("b:1")];
+      const announced = async () => {
+        await masters
+          .find(({ leads }) => leads)
+          ?.election.announce()
+          .catch(ignoring("ABORTED"));
+        return (await readMasters(keeper, paths)).leader !== null;
+      };
+      await until("the first is announced", announced);
+      const below = async (path: string): Promise<string[]> => {
+        const { names } = await keeper.getChildren(path);
+        return [...(await Promise.all(names.map((name) => below(`${path}/${name}`)))).flat(), path];
+      };
+      const top = paths.leaderPath.replace("/leader", "");
+      await until("both are in the roster", async () =>
+        (await below(top)).includes(`${paths.electionPath}-members/b:1`),
+      );
+      const all = await below(`${top}${removed}`);
+      await keeper.multi(all.map((path) => ({ kind: "delete", path, version: -1 })));
+      await until("the first is deposed", () => /somebody removed/.test(masters[0]?.told[1] ?? ""));
+      await until("a leader is announced", announced);
+      await until("both stand", () => masters.every(({ seen }) => seen.length === 2));
+      await until("both are in the roster again", async () => {
+        return (await keeper.getChildren(`${paths.electionPath}-members`)).names.length === 2;
+      });
+    });
 
   test("a master with another journal does not stand beside others, and replaces them when they are gone", async (t) => {
     const { add, electionPath } = scene(t);

@@ -23,6 +23,11 @@ export type DegradedWorker = {
   readonly isEjected: boolean;
 };
 
+/** The text of a fault without a store's error, which may name a file. */
+export function openTextOf({ cause, text }: DegradedWorker): string {
+  return cause === "store" ? FAULT_NAMES.store : text;
+}
+
 export type Ejectable = { readonly ejection?: FaultCause | undefined };
 
 /** A newer leader's cause counts as the mildest one. */

@@ -3,12 +3,18 @@
  * `info report`, `doctor` and the metrics all show this one document.
  * @module
  */
-import type { DegradedWorker } from "../common/worker_faults.ts";
+import { type DegradedWorker, openTextOf } from "../common/worker_faults.ts";
 
 export type Problem = {
   readonly severity: "error" | "warning";
+  /** Names no file. */
   readonly text: string;
+  /** Names the command to run, between backticks, unless `paths` show where to act. */
   readonly remedy: string;
+  /** Messages of stores, and others that may name files. */
+  readonly details?: readonly string[];
+  /** Some of the files concerned. */
+  readonly paths?: readonly string[];
 };
 
 export type CacheUse = {
@@ -53,6 +59,8 @@ export type HotDirectory = { readonly path: string; readonly readBytes: number }
 export type HealthReport = {
   /** Errors first. */
   readonly problems: readonly Problem[];
+  /** Set on a standby, which does not know all problems. */
+  readonly isPartial?: true;
   /** Each is among the problems, too. */
   readonly degradedWorkers?: readonly DegradedWorker[];
   readonly cache: CacheUse;
@@ -77,6 +85,21 @@ export type HistoryPoint = CacheUse & {
 };
 
 export type HealthWithHistory = HealthReport & { readonly history: readonly HistoryPoint[] };
+
+/** The report for callers without a login. Problems keep empty lists, to show that there is more. */
+export function withoutNames<R extends HealthReport>(report: R): R {
+  const problems = report.problems.map(({ details, paths, ...rest }) => ({
+    ...rest,
+    ...(details && { details: [] }),
+    ...(paths && { paths: [] }),
+  }));
+  const stores = report.stores.map((store) => ({ ...store, failure: null }));
+  const degradedWorkers = (report.degradedWorkers ?? []).map((one) => ({
+    ...one,
+    text: openTextOf(one),
+  }));
+  return { ...report, problems, stores, degradedWorkers, hotDirectories: [] };
+}
 
 /** From 0 to 1; null when nothing was read. */
 export function hitRateOf({ hitBytes, missBytes }: Omit<CacheUse, "savedRequests">): number | null {

@@ -22,6 +22,8 @@
  *   ever.
  * - A leader's address is published in one transaction with a check that its candidate's node still
  *   exists. So a deposed master that does not know it yet cannot appear as the leader.
+ * - When somebody removes a candidate's node or a leader's address, even with the paths above them,
+ *   that master is deposed and stands again, which creates the paths.
  * @module
  */
 
@@ -37,6 +39,7 @@ import { createCandidate, type JournalMark } from "./journal_mark.ts";
 import {
   type Contestant,
   candidateName,
+  contestantsIfAny,
   encodeAddress,
   type MasterPaths,
   readContestants,
@@ -89,6 +92,8 @@ type Candidacy = {
    */
   unknown: string | null;
   isChosen: boolean;
+  /** Whether its address was published since it was chosen. */
+  isAnnounced: boolean;
   /** Called to resolve the calls of `resign`. */
   resigning: (() => void)[];
   contestants: ReadonlyMap<string, Contestant>;
@@ -234,6 +239,8 @@ export class LeaderElection implements Elector {
         );
       try {
         await this.#makeKnown(candidacy.keeper, node, path);
+        candidacy.isAnnounced = candidacy.isChosen && candidacy.node === node;
+        candidacy.news.open(); // the next look watches the address
         this.#options.onEvent?.({ kind: "announced", path });
         return;
       } catch (error) {
@@ -248,7 +255,11 @@ export class LeaderElection implements Elector {
   resign(): Promise<void> {
     const candidacy = this.#candidacy;
     if (candidacy === null || this.#isClosed) return Promise.resolve();
-    this.#depose(candidacy, "it resigned");
+    return this.#resign(candidacy, "it resigned");
+  }
+
+  #resign(candidacy: Candidacy, reason: string): Promise<void> {
+    this.#depose(candidacy, reason);
     return new Promise((resolve) => {
       candidacy.resigning.push(resolve);
       candidacy.news.open();
@@ -309,6 +320,7 @@ export class LeaderElection implements Elector {
       node: null,
       unknown: null,
       isChosen: false,
+      isAnnounced: false,
       resigning: [],
       contestants: new Map(),
       awaited: null,
@@ -441,12 +453,12 @@ export class LeaderElection implements Elector {
 
   async #look(candidacy: Candidacy): Promise<void> {
     const { keeper, news } = candidacy;
-    const { electionPath } = this.#options;
-    const contestants = await readContestants(
+    const { electionPath, leaderPath, address } = this.#options;
+    const contestants = await contestantsIfAny(
       keeper,
       electionPath,
-      candidacy.contestants,
       news.open,
+      candidacy.contestants,
     );
     candidacy.contestants = new Map(contestants.map((each) => [each.name, each]));
     // Each removal causes another look.
@@ -457,11 +469,14 @@ export class LeaderElection implements Elector {
       }
     // Read second: a master that closes leaves the roster first, and so never appears as lost.
     const roster = await this.#syncRoster(candidacy);
+    const isHidden =
+      candidacy.isAnnounced &&
+      (await keeper.exists(`${leaderPath}/${address}`, news.open)) === null;
     // While it closes, its session and its node are still there.
     if (this.#isClosed || !isLiving(keeper)) return;
     this.#tell(
       candidatesOf(contestants, roster, candidacy.node),
-      [...roster.keys()].filter((address) => !contestants.some((each) => each.address === address)),
+      [...roster.keys()].filter((known) => !contestants.some((each) => each.address === known)),
     );
     if (candidacy.resigning.length > 0) return;
     const [first] = contestants;
@@ -470,6 +485,8 @@ export class LeaderElection implements Elector {
       this.#depose(candidacy, "somebody removed its node from ZooKeeper");
       candidacy.node = null;
       await this.#withdraw(candidacy);
+    } else if (isHidden) {
+      void this.#resign(candidacy, "somebody removed its address from ZooKeeper"); // never rejects
     } else if (at === 0) await this.#accept(candidacy);
     else if (first !== undefined && roster.get(first.address)?.session === first.session)
       void this.#passOver(candidacy, first); // it handles ZooKeeper's errors
@@ -511,6 +528,7 @@ export class LeaderElection implements Elector {
   #depose(candidacy: Candidacy, reason: string): void {
     if (!candidacy.isChosen) return;
     candidacy.isChosen = false;
+    candidacy.isAnnounced = false;
     this.#options.onEvent?.({ kind: "deposed", reason });
     this.#call((listener) => listener.onDeposed(reason));
   }
@@ -518,12 +536,15 @@ export class LeaderElection implements Elector {
   /** Writes this master's entry if it has changed, and reads all. The election works without. */
   async #syncRoster(candidacy: Candidacy): Promise<ReadonlyMap<string, RosterEntry>> {
     const { keeper, news } = candidacy;
+    const { address } = this.#options;
     const readiness = this.#readiness;
     if (candidacy.isRosterRefused || this.#isClosed) return new Map();
     try {
-      if (candidacy.published !== readiness)
-        await this.#roster.write(keeper, this.#options.address, readiness);
+      if (candidacy.published !== readiness) await this.#roster.write(keeper, address, readiness);
       candidacy.published = readiness;
+      const roster = await this.#roster.read(keeper, news.open);
+      if (roster.has(address) || this.#isClosed) return roster;
+      await this.#roster.write(keeper, address, readiness); // somebody has removed the entry
       return await this.#roster.read(keeper, news.open);
     } catch (error) {
       if (!isZooKeeperError(error, "NOAUTH", "INVALIDACL")) throw error;
@@ -552,7 +573,10 @@ export class LeaderElection implements Elector {
   async #makeKnown(keeper: ZooKeeper, node: string, path: string): Promise<void> {
     const { electionPath, leaderPath, address } = this.#options;
     const stat = await keeper.exists(path);
-    const { names } = await keeper.getChildren(leaderPath);
+    const { names } = await keeper.getChildren(leaderPath).catch(async (error: unknown) => {
+      if (isZooKeeperError(error, "NONODE")) await keeper.ensurePath(leaderPath);
+      throw error;
+    });
     const isKnown = stat?.ephemeralOwner === keeper.sessionId && names.length === 1;
     const check: Step = {
       kind: "check",

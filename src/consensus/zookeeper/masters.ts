@@ -123,14 +123,16 @@ export async function readMasters(
   return { leader, masters: [...new Set(leader === null ? addresses : [leader, ...addresses])] };
 }
 
-async function contestantsIfAny(
+/** Like `readContestants`; empty while the path is missing. */
+export async function contestantsIfAny(
   keeper: ZooKeeper,
   electionPath: string,
   watcher: Watcher | undefined,
+  known: ReadonlyMap<string, Contestant> = new Map(),
 ): Promise<readonly Contestant[]> {
   for (;;)
     try {
-      return await readContestants(keeper, electionPath, new Map(), watcher);
+      return await readContestants(keeper, electionPath, known, watcher);
     } catch (error) {
       if (!isZooKeeperError(error, "NONODE")) throw error;
       // The first master creates the path, so its creation is watched, too.

@@ -8,7 +8,7 @@
 
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import { ignoring } from "../../base/common/errors.ts";
-import type { WorkerId } from "../../base/common/ids.ts";
+import type { InodeId, WorkerId } from "../../base/common/ids.ts";
 import type { DegradedWorker } from "../../base/common/worker_faults.ts";
 import {
   type ActivityQuery,
@@ -24,8 +24,10 @@ import { orTimeout, sleep } from "../../base/world/waiting.ts";
 import type { MasterStatus } from "../../front_ends/web/api_types.ts";
 import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
 import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
-import { problemsOf } from "../../master/health/problems.ts";
+import { CacheOnlyFiles } from "../../master/health/cache_only_files.ts";
+import { type ClusterCondition, NAMED_MAX, problemsOf } from "../../master/health/problems.ts";
 import { queryUsage, type Viewer } from "../../master/health/usage_query.ts";
+import type { PinUse } from "../../master/leader/quotas/cache_room.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
 import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
@@ -33,7 +35,7 @@ import type { CallContext } from "../../network/rpc/service.ts";
 import type { MasterParts } from "./parts.ts";
 import { MasterUsage, readOr } from "./usage.ts";
 
-const PROBE_EVERY_MS = 5000;
+const PROBE_EVERY_MS = 4000;
 const PROBES_MAX = 1024;
 const COUNT_PAUSE_MS = 20;
 /** Workers that started this shortly before a master belong to the same start of the cluster. */
@@ -44,21 +46,29 @@ function withoutFailure(metric: Reported): Reported {
   return { ...metric, tags: new Map([...metric.tags].filter(([name]) => name !== "failure")) };
 }
 
+type Probe = { readonly begunMs: number; endedMs: number | null };
+
 export class MasterHealth {
   readonly activity: Activity;
   readonly usage: MasterUsage;
+  readonly cacheOnly: CacheOnlyFiles;
+  readonly #votes: boolean;
   readonly #world: World;
   readonly #parts: MasterParts;
   readonly #startedMs: number;
-  /** When each store may be probed again; never while its probe runs. */
-  readonly #probeDueMs = new BoundedMap<string, number>(PROBES_MAX);
+  /** The latest probe of each store. */
+  readonly #probes = new BoundedMap<string, Probe>(PROBES_MAX);
+  #pinUse: PinUse | null = null;
   #backlog = new BacklogCount();
   readonly #counting = new SingleFlight();
   #clientBytes = 0;
   /** Null unless started. */
   #timer: Timer | null = null;
 
-  constructor(world: World, parts: MasterParts) {
+  /** @param votes whether the masters elect their leader among themselves */
+  constructor(world: World, parts: MasterParts, votes: boolean) {
+    this.#votes = votes;
+    this.cacheOnly = new CacheOnlyFiles(parts.state.view);
     this.#world = world;
     this.#parts = parts;
     this.#startedMs = world.clock.wallMs();
@@ -145,19 +155,21 @@ export class MasterHealth {
 
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */
   async refresh(waitMs: number): Promise<void> {
-    const work = [this.#countBacklog(), ...this.mounts().map((mount) => this.#probe(mount))];
+    const probes = this.mounts().map((mount) => this.#probe(mount));
+    const work = [this.#countBacklog(), this.#countPins(), ...probes];
     await orTimeout(Promise.all(work), waitMs, { timers: backgroundTimers });
     this.#noteOwnRequests();
   }
 
-  report({ workers, members, census, journalWarnings, isServing }: MasterStatus): HealthReport {
+  report(status: MasterStatus, lostFileIds: readonly InodeId[]): HealthReport {
+    const { workers, members, census, journalWarnings, isServing, leader } = status;
     const { persists, namespace } = this.#parts;
     const stores = this.mounts().map((mount) => this.#healthOf(mount));
     const backlog = this.backlog();
     const degradedWorkers = this.degradedWorkers();
     const problems = problemsOf({
       degradedWorkers,
-      stores,
+      stores: stores.map((store) => ({ ...store, silentMs: this.#silenceMsOf(store.ufsUri) })),
       backlog,
       journalWarnings,
       skewedMasters: this.#parts.clock.skewed(this.#parts.configuration.address),
@@ -166,7 +178,11 @@ export class MasterHealth {
       conflicts: isServing ? namespace.storeChanges.conflicts() : [],
       blockersOfDeletes: isServing ? namespace.barrier.blockersOfDeletes() : [],
       failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,
-      lostFileCount: census.lostFileCount,
+      lostFiles: { count: census.lostFileCount, paths: this.#pathsOf(lostFileIds) },
+      cacheOnlyFiles: readOr({ count: 0, paths: [] }, () => this.cacheOnly.list()),
+      pins: isServing ? this.#pins() : null,
+      silentWorkers: workers.filter(({ isSilent }) => isSilent).map(({ rpc }) => rpc),
+      ...(leader === null && { leaderless: { masters: members, votes: this.#votes } }),
       liveWorkerCount: workers.filter(({ state }) => state === "live").length,
       lostWorkers: workers.filter(({ state }) => state === "lost").map(({ rpc }) => rpc),
       journalFailure: this.#parts.condition.storeFailure,
@@ -175,6 +191,7 @@ export class MasterHealth {
     });
     return {
       problems,
+      ...(!isServing && { isPartial: true }),
       degradedWorkers,
       cache: this.activity.cacheUse(),
       addedRequests: this.activity.addedRequests(),
@@ -182,6 +199,27 @@ export class MasterHealth {
       stores,
       hotDirectories: this.usage.hotDirectories(),
     };
+  }
+
+  #pathsOf(fileIds: readonly InodeId[]): readonly string[] {
+    return readOr([], () => fileIds.flatMap((id) => this.#parts.state.view.pathOf(id) ?? []));
+  }
+
+  #pins(): Required<ClusterCondition>["pins"] {
+    if (this.#pinUse === null) return null;
+    const fileIds = readOr([], () => this.#parts.state.view.pinnedFiles(null, NAMED_MAX));
+    return { ...this.#pinUse, paths: this.#pathsOf(fileIds) };
+  }
+
+  async #countPins(): Promise<void> {
+    if (!this.#parts.isServing()) return;
+    // The count fails when leadership is lost.
+    this.#pinUse = await this.#parts.namespace.room.pinUse().catch(ignoring());
+  }
+
+  #silenceMsOf(ufsUri: string): number {
+    const probe = this.#probes.get(ufsUri);
+    return probe?.endedMs === null ? this.#world.clock.monotonicMs() - probe.begunMs : 0;
   }
 
   #isInDoubt({ path, ufsUri }: MountRow): boolean {
@@ -208,11 +246,13 @@ export class MasterHealth {
   async #probe(mount: MountRow): Promise<void> {
     const { clock } = this.#world;
     const { ufsUri } = mount;
-    if (!this.#parts.isServing() || clock.monotonicMs() < (this.#probeDueMs.get(ufsUri) ?? 0))
-      return;
-    this.#probeDueMs.set(ufsUri, Number.POSITIVE_INFINITY);
+    const last = this.#probes.get(ufsUri);
+    const dueMs = last === undefined ? 0 : (last.endedMs ?? Infinity) + PROBE_EVERY_MS;
+    if (!this.#parts.isServing() || clock.monotonicMs() < dueMs) return;
+    const probe: Probe = { begunMs: clock.monotonicMs(), endedMs: null };
+    this.#probes.set(ufsUri, probe);
     await this.#parts.storeMeters.probe(ufsUri, propertiesOf(mount));
-    this.#probeDueMs.set(ufsUri, clock.monotonicMs() + PROBE_EVERY_MS);
+    probe.endedMs = clock.monotonicMs();
   }
 
   #countBacklog(): Promise<void> {

@@ -11,7 +11,10 @@ import type { WorkerId } from "../../base/common/ids.ts";
 import { parsePath } from "../../base/common/path.ts";
 import { CommonKeys } from "../../base/conf/common_keys.ts";
 import { MasterKeys } from "../../base/conf/master_keys.ts";
+import { hasSharedJournal } from "../../base/conf/shared_journal.ts";
 import { AuditLog, type AuditLogEvent } from "../../base/telemetry/audit_log.ts";
+import type { HealthReport } from "../../base/telemetry/health_report.ts";
+import type { MasterStatus } from "../../front_ends/web/api_types.ts";
 import type { TtlExpired } from "../../master/leader/ttl_checker.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { Census } from "../../master/namespace/census.ts";
@@ -22,6 +25,7 @@ import { type DaemonContext, processUser } from "../daemon.ts";
 import { MasterHealth } from "./health.ts";
 import { OrphanedUploads } from "./orphaned_uploads.ts";
 import type { MasterParts } from "./parts.ts";
+import { readOr } from "./usage.ts";
 
 /** Workers retry a master at least every 3 s. */
 const REGISTRATION_MS = 10_000;
@@ -57,7 +61,7 @@ export class MasterObservers {
     this.audit = openAudit(context);
     this.#slowMs = configuration.get(CommonKeys.slowOperationThreshold);
     this.workerMetrics = new WorkerMetrics(world.clock);
-    this.health = new MasterHealth(world, parts);
+    this.health = new MasterHealth(world, parts, !hasSharedJournal(configuration));
     this.limiter = new RateLimiter({
       world,
       perSecond: () => context.live.get(MasterKeys.userCallsPerSecond),
@@ -76,10 +80,16 @@ export class MasterObservers {
         }),
     });
     state.onChanges(({ inodes }) => {
-      for (const inode of inodes.values()) uploads.notice(inode);
+      for (const [id, inode] of inodes) {
+        uploads.notice(inode);
+        this.health.cacheOnly.notice(id, inode);
+      }
     });
     this.census = new Census({
-      onDirectory: uploads.notice,
+      onInode: (inode) => {
+        if (inode.kind === "file") this.health.cacheOnly.notice(inode.id, inode);
+        else uploads.notice(inode);
+      },
       rows: parts.store,
       hasPlace: (blockId) => parts.blocks.locationsOf(blockId).length > 0,
       version: () => this.#version(),
@@ -100,8 +110,15 @@ export class MasterObservers {
 
   /** Counts the backlog, probes the stores, and looks for lost blocks again, for a while. */
   async refreshHealth(waitMs: number): Promise<void> {
-    const recount = this.census.result.lostFileCount > 0 ? this.census.fresh(waitMs) : null;
+    const isInDoubt =
+      this.census.result.lostFileCount > 0 ||
+      readOr(false, () => this.health.cacheOnly.needsCensus());
+    const recount = isInDoubt ? this.census.fresh(waitMs) : null;
     await Promise.all([this.health.refresh(waitMs), recount]);
+  }
+
+  healthReport(status: MasterStatus): HealthReport {
+    return this.health.report(status, this.census.result.lostFileIds);
   }
 
   /** Follows the workers in the census, and removes the activity of lost ones from the metrics. */

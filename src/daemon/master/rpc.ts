@@ -125,7 +125,7 @@ function servicePorts(
         watch.health.activityReport(query, await watch.health.usage.viewerOf(viewer, query)),
       async report() {
         await watch.refreshHealth(HEALTH_WAIT_MS);
-        return watch.health.report(page.status());
+        return watch.healthReport(page.status());
       },
     },
     clearMetrics: () => {

@@ -31,6 +31,10 @@ import type { StoreSpaces } from "../stores/store_spaces.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 
+/** Longer than the pauses of a busy host. */
+const SILENT_MS = 5000;
+const MISSED_HEARTBEATS = 3;
+
 export class MasterStatusPage {
   readonly #context: DaemonContext;
   readonly #parts: MasterParts;
@@ -187,14 +191,18 @@ export class MasterStatusPage {
 
   #worker(worker: WorkerInfo): WorkerSummary {
     const { host, rpcPort, webPort } = worker.address;
-    const { isLive, isDecommissioned } = worker;
+    const { isLive, isDecommissioned, heardAtMs = Infinity } = worker;
+    const { configuration, world } = this.#context;
+    const heartbeatsMs = MISSED_HEARTBEATS * configuration.get(WorkerKeys.heartbeatInterval);
+    const isOverdue = world.clock.monotonicMs() - heardAtMs > Math.max(SILENT_MS, heartbeatsMs);
     return {
       id: worker.id.toString(),
       host,
       rpc: formatHostPort({ host, port: rpcPort }),
       web: formatHostPort({ host, port: webPort }),
       state: isDecommissioned ? "decommissioned" : isLive ? "live" : "lost",
-      sinceContactMs: this.#context.world.clock.wallMs() - worker.lastContactMs,
+      ...(isLive && !isDecommissioned && isOverdue && { isSilent: true }),
+      sinceContactMs: world.clock.wallMs() - worker.lastContactMs,
       startedMs: worker.startedMs,
       tiers: worker.tiers,
       blockCount: worker.blockCount,

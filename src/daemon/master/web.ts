@@ -123,7 +123,7 @@ export async function startMasterWeb(
           async health() {
             await watch.refreshHealth(HEALTH_WAIT_MS);
             return {
-              ...watch.health.report(page.status()),
+              ...watch.healthReport(page.status()),
               history: watch.health.activity.history,
             };
           },

@@ -42,6 +42,8 @@ export type WorkerSummary = {
   readonly rpc: string;
   readonly web: string;
   readonly state: "live" | "lost" | "decommissioned";
+  /** Set for a live worker whose heartbeats are missing. */
+  readonly isSilent?: true;
   /** Its gravest fault. */
   readonly fault?: DegradedWorker;
   readonly sinceContactMs: number;

@@ -11,6 +11,7 @@
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { formatSize } from "../../base/common/units.ts";
 import { FAULT_NAMES } from "../../base/common/worker_faults.ts";
+import { withoutNames } from "../../base/telemetry/health_report.ts";
 import type {
   FileEntry,
   MasterStatus,
@@ -86,9 +87,9 @@ function health(status: MasterStatus): WebReply {
   return json(body, isFit ? 200 : 503);
 }
 
-async function healthReport(source: MasterSource): Promise<WebReply> {
+async function healthReport(source: MasterSource, namesFiles: boolean): Promise<WebReply> {
   const report = await source.health();
-  return apiJson(source.settings().hasFileInfo ? report : { ...report, hotDirectories: [] });
+  return apiJson(namesFiles && source.settings().hasFileInfo ? report : withoutNames(report));
 }
 
 const live = (status: MasterStatus) => status.workers.filter(({ state }) => state === "live");
@@ -460,7 +461,8 @@ class MasterApi {
       // The status fails while a checkpoint replaces the metadata.
       if (path === "/healthz") return health(source.status());
       if (path === "/leader") return leaderReply(source.status().leader);
-      if (path === "/api/v1/rockpool/health") return await healthReport(source);
+      if (path === "/api/v1/rockpool/health") return await healthReport(source, false);
+      if (path === "/api/v1/rockpool/problems") return await healthReport(source, true);
       const leading = this.#leading(request);
       if (leading !== null) return this.#ofLeader(leading);
       const own = request.method === "GET" ? this.#own(request) : null;

@@ -11,6 +11,7 @@ import { duration } from "./format.ts";
 import { ActivityPage } from "./pages/activity.tsx";
 import { BrowsePage, DataPage } from "./pages/browse.tsx";
 import { MastersPage, MountsPage, WorkersPage } from "./pages/cluster.tsx";
+import { HealthPage } from "./pages/health.tsx";
 import { MetricsPage } from "./pages/metrics.tsx";
 import { MasterOverview, WorkerOverview } from "./pages/overview.tsx";
 import { BlocksPage, ConfigurationPage, LogsPage } from "./pages/process.tsx";
@@ -24,6 +25,7 @@ type Pages = readonly (readonly [page: string, name: string])[];
 
 const MASTER_PAGES: Pages = [
   ["overview", "Overview"],
+  ["health", "Health"],
   ["activity", "Activity"],
   ["browse", "Browse"],
   ["data", "In-Alluxio data"],
@@ -114,7 +116,11 @@ function Banners({ live, stays }: { readonly live: Live; readonly stays: boolean
   if (status?.kind !== "master") return null;
   const { leader, role } = status.master;
   if (leader === null)
-    return <Notice mood="warn">There is no leader at the moment: an election is running.</Notice>;
+    return (
+      <Notice mood="warn">
+        There is no leader at the moment. The <a href={hrefOf("overview")}>overview</a> says why.
+      </Notice>
+    );
   if (role === "leader") return null;
   return (
     <Notice mood="quiet">
@@ -154,6 +160,8 @@ function Page({
     );
   const { master } = status;
   switch (page) {
+    case "health":
+      return <HealthPage />;
     case "activity":
       return <ActivityPage query={query} />;
     case "browse":

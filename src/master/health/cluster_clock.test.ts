@@ -34,7 +34,7 @@ for (const stepMs of [8 * HOUR_MS, -8 * HOUR_MS])
     const skewedMasters = clock.skewed("m1:19998");
     const [problem] = problemsOf({
       ...{ skewedMasters, stores: [], backlog: { fileCount: 0, bytes: 0, oldestAgeMs: 0 } },
-      ...{ hasFailedPersists: false, failedChangeCount: 0, lostFileCount: 0, liveWorkerCount: 1 },
+      ...{ hasFailedPersists: false, failedChangeCount: 0, liveWorkerCount: 1 },
       ...{ lostWorkers: [], masters: [], journalWarnings: [] },
     });
     assert.match(problem?.text ?? "", /master m1:19998 is 28800 s (ahead of|behind) the cluster's/);

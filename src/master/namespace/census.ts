@@ -31,6 +31,7 @@ const INTERVAL_MS = 30_000;
 const STANDBY_PAUSE_PER_CENSUS = 10;
 /** Maximum number of listed files that are cached completely; the count includes all. */
 const LISTED_MAX = 100_000;
+const LOST_LISTED_MAX = 100;
 /** The result before the first census has finished. */
 export const NO_CENSUS: CensusResult = {
   atMs: null,
@@ -38,6 +39,7 @@ export const NO_CENSUS: CensusResult = {
   blockCount: 0,
   lostBlockCount: 0,
   lostFileCount: 0,
+  lostFileIds: [],
   pinnedCount: 0,
   ttlCount: 0,
   fileBytes: 0,
@@ -55,6 +57,8 @@ export type CensusResult = {
   /** Blocks of unpersisted files that no live worker has. */
   readonly lostBlockCount: number;
   readonly lostFileCount: number;
+  /** The first of these files. */
+  readonly lostFileIds: readonly InodeId[];
   readonly pinnedCount: number;
   /** Number of files and directories with a TTL. */
   readonly ttlCount: number;
@@ -67,6 +71,7 @@ export type CensusResult = {
 
 type Tally = { -readonly [K in keyof CensusResult]: CensusResult[K] } & {
   cachedFileIds: InodeId[];
+  lostFileIds: InodeId[];
 };
 
 export type CensusOptions = {
@@ -75,8 +80,7 @@ export type CensusOptions = {
   /** Changes whenever a new census could have another result. */
   readonly version: () => string;
   readonly isServing: () => boolean;
-  /** Called with each directory. */
-  readonly onDirectory?: (directory: Inode) => void;
+  readonly onInode?: (inode: Inode) => void;
   /** How long workers take to register after the start. No block counts as lost before that. */
   readonly registrationMs?: number;
   readonly clock: Clock;
@@ -163,7 +167,7 @@ export class Census {
     const { rows, version, clock } = this.#options;
     const begunAt = version();
     const isEarly = clock.monotonicMs() < this.#registrationEndMs;
-    const tally: Tally = { ...NO_CENSUS, cachedFileIds: [] };
+    const tally: Tally = { ...NO_CENSUS, cachedFileIds: [], lostFileIds: [] };
     let start = idKey(TABLE.inode, 0n);
     const end = new Uint8Array([TABLE.inode + 1]);
     for (;;) {
@@ -177,7 +181,7 @@ export class Census {
         if (isHeld(inode)) tally.pinnedCount += 1;
         if (inode.ttlMs >= 0) tally.ttlCount += 1;
         if (inode.kind === "file") this.#countFile(inode, tally);
-        else this.#options.onDirectory?.(inode);
+        this.#options.onInode?.(inode);
         if (tally.blockCount - blocksBefore >= SLICE_BLOCKS) break;
       }
       if (last === null || this.#isStopped) break;
@@ -187,7 +191,7 @@ export class Census {
     if (this.#isStopped) return;
     const isDoubtful = isEarly && tally.lostBlockCount > 0;
     this.#version = isDoubtful ? null : begunAt;
-    const unknown = isDoubtful && { lostBlockCount: 0, lostFileCount: 0 };
+    const unknown = isDoubtful && { lostBlockCount: 0, lostFileCount: 0, lostFileIds: [] };
     this.#result = { ...tally, ...unknown, atMs: clock.wallMs() };
   }
 
@@ -201,6 +205,7 @@ export class Census {
     if (lost.length > 0) {
       tally.lostBlockCount += lost.length;
       tally.lostFileCount += 1;
+      if (tally.lostFileIds.length < LOST_LISTED_MAX) tally.lostFileIds.push(file.id);
     }
     if (missing.length > 0 || file.blockCount === 0) return;
     tally.cachedFileCount += 1;

@@ -13,8 +13,10 @@ const WORKER_COLUMNS: readonly Column<WorkerSummary>[] = [
   { head: "Address", cell: ({ web, rpc }) => <WebLink web={web}>{rpc}</WebLink> },
   {
     head: "State",
-    cell: ({ state, fault }) =>
-      fault !== undefined ? (
+    cell: ({ state, fault, isSilent }) =>
+      isSilent ? (
+        <Badge mood="bad">silent</Badge>
+      ) : fault !== undefined ? (
         <Badge mood="bad">{`${fault.isEjected ? "ejected" : "degraded"}: ${FAULT_NAMES[fault.cause]}`}</Badge>
       ) : (
         <Badge mood={state === "live" ? "good" : state === "lost" ? "bad" : "quiet"}>{state}</Badge>

@@ -1,5 +1,6 @@
 /**
- * The top of the cluster's overview: problems, and whether the cache helps.
+ * The cluster's problems, and whether the cache helps. The overview names no file, since it needs no
+ * login; the Health page does.
  * @module
  */
 import {
@@ -7,6 +8,7 @@ import {
   type HealthWithHistory,
   type HistoryPoint,
   hitRateOf,
+  type Problem,
   type StoreHealth,
   type StoreState,
 } from "../../../base/telemetry/health_report.ts";
@@ -15,7 +17,7 @@ import { Badge, Card, Failure, type Mood, Notice, Parts, Table, Tile } from "../
 import { count, duration, milliseconds, plural, rate, size } from "../format.ts";
 import { hrefOf } from "../router.ts";
 import type { Sample } from "../store.ts";
-import { useAnswer } from "../use_answer.ts";
+import { type Answer, useAnswer } from "../use_answer.ts";
 
 const MOODS: Readonly<Record<StoreState, Mood>> = {
   up: "good",
@@ -47,16 +49,47 @@ function withCode(text: string) {
     .map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 }
 
+function Named({ details, paths }: Pick<Problem, "details" | "paths">) {
+  if (details === undefined && paths === undefined) return null;
+  if ((details?.length ?? 0) + (paths?.length ?? 0) === 0)
+    return <a href={hrefOf("health")}>{paths === undefined ? "Show details" : "Show the files"}</a>;
+  return (
+    <ul>
+      {details?.map((text) => (
+        <li key={text} class="wrap">
+          {text}
+        </li>
+      ))}
+      {paths?.map((path) => (
+        <li key={path}>
+          <a href={hrefOf("browse", { path })}>
+            <Parts text={path} />
+          </a>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
 export function Problems({ problems }: Pick<HealthReport, "problems">) {
   return (
     <>
-      {problems.map(({ severity, text, remedy }) => (
+      {problems.map(({ severity, text, remedy, ...named }) => (
         <Notice key={text} mood={severity === "error" ? "bad" : "warn"}>
-          <strong>{withCode(text)}.</strong> {withCode(remedy)}.
+          <strong>{withCode(text)}.</strong> {withCode(remedy)}. <Named {...named} />
         </Notice>
       ))}
     </>
   );
+}
+
+/** The problems, or that there are none. */
+export function Verdict({ value, error }: Answer<HealthReport>) {
+  if (error !== null) return <Failure error={error} />;
+  if (value === null) return <p class="quiet">Checking…</p>;
+  if (value.problems.length > 0) return <Problems {...value} />;
+  if (value.isPartial) return <Notice mood="quiet">Only the leader knows all problems.</Notice>;
+  return <Notice mood="good">No problems found.</Notice>;
 }
 
 function Benefit({ cache, addedRequests = 0, backlog }: HealthReport) {
@@ -175,23 +208,22 @@ function HotDirectories({ hotDirectories }: HealthReport) {
   );
 }
 
-export function Health() {
-  const { value, error } = useHealth();
-  if (error !== null) return <Failure error={error} />;
-  if (value === null) return <p class="quiet">Checking…</p>;
+export function Health(report: HealthWithHistory) {
   return (
     <>
-      {value.problems.length === 0 ? (
-        <Notice mood="good">No problems found.</Notice>
-      ) : (
-        <Problems {...value} />
-      )}
-      <Benefit {...value} />
-      <History {...value} />
-      <div class="columns">
-        <Stores {...value} />
-        <HotDirectories {...value} />
-      </div>
+      <Benefit {...report} />
+      <History {...report} />
+      <Stores {...report} />
+    </>
+  );
+}
+
+export function HealthPage() {
+  const answer = useAnswer<HealthReport>("/api/v1/rockpool/problems");
+  return (
+    <>
+      <Verdict {...answer} />
+      {answer.value === null ? null : <HotDirectories {...answer.value} />}
     </>
   );
 }

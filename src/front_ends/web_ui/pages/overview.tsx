@@ -19,7 +19,7 @@ import { count, duration, milliseconds, rate, size, time } from "../format.ts";
 import { hrefOf } from "../router.ts";
 import type { Live, Sample } from "../store.ts";
 import { useAnswer } from "../use_answer.ts";
-import { Health } from "./health.tsx";
+import { Health, useHealth, Verdict } from "./health.tsx";
 
 /** Set by the build. A process serves the pages of its own build. */
 declare const ROCKPOOL_VERSION: string;
@@ -109,6 +109,7 @@ function MasterTiles({
 }) {
   const live = master.workers.filter(({ state }) => state === "live");
   const tiers = live.flatMap((worker) => worker.tiers);
+  const heardCount = live.filter(({ isSilent }) => !isSilent).length;
   const operations = ratesOf(history, OPERATIONS);
   const reads = ratesOf(history, "Cluster.BytesReadRemote", "Cluster.BytesReadLocal");
   const writes = ratesOf(history, "Cluster.BytesWrittenRemote", "Cluster.BytesWrittenLocal");
@@ -123,8 +124,8 @@ function MasterTiles({
       />
       <Tile
         name="Workers"
-        value={count(live.length)}
-        note={`${count(master.workers.length - live.length)} lost or decommissioned`}
+        value={count(heardCount)}
+        note={`${count(master.workers.length - heardCount)} silent, lost or decommissioned`}
       />
       <Tile
         name="Cached"
@@ -169,10 +170,12 @@ export function MasterOverview({
     .filter(({ state }) => state === "live")
     .flatMap((worker) => worker.tiers);
   const aliases = [...new Set(tiers.map(({ alias }) => alias))];
+  const health = useHealth();
   return (
     <>
-      <Health />
+      <Verdict {...health} />
       <MasterTiles master={master} history={live.history} />
+      {health.value === null ? null : <Health {...health.value} />}
       <div class="columns">
         <Card title="This master">
           <Facts

@@ -23,6 +23,8 @@ export async function healthIfOffered(files: FileSystem): Promise<HealthReport |
   }
 }
 
+const NAMED_SHOWN_MAX = 5;
+
 const indented = (lines: readonly string[]) => lines.map((line) => `    ${line}`);
 
 function section(title: string, lines: readonly string[]): readonly string[] {
@@ -30,10 +32,12 @@ function section(title: string, lines: readonly string[]): readonly string[] {
 }
 
 export function problemLines({ problems }: HealthReport): readonly string[] {
-  return problems.flatMap(({ severity, text, remedy }) => [
-    `${severity.toUpperCase()}: ${visible(text)}`,
-    `    ${remedy}`,
-  ]);
+  return problems.flatMap(({ severity, text, remedy, details = [], paths = [] }) => {
+    const named = [...details, ...paths];
+    const shown = named.slice(0, NAMED_SHOWN_MAX).map((line) => `  - ${visible(line)}`);
+    if (named.length > shown.length) shown.push("  - more: `rockpool info report --format json`");
+    return [`${severity.toUpperCase()}: ${visible(text)}`, ...indented([remedy, ...shown])];
+  });
 }
 
 function storeLine({ path, ufsUri, state, requests, errors, latencyMs }: StoreHealth): string {
