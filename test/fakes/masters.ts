@@ -325,7 +325,13 @@ export async function startMaster(
     fileSystem: { ...fileSystem, ...own },
     blocks,
     edits: { watch() {} } as unknown as MasterServicePorts["edits"], // no fake file is edited
-    room: { checkLoad: async () => {} },
+    room: { checkLoad: async () => {}, checkShare: () => {} },
+    shares: {
+      list: () => [],
+      shareOf: () => null,
+      cachedBytes: () => new Map(),
+      allowancesFor: () => [],
+    },
     quotas: {
       set: async () => {},
       at: async () => ({ quotas: [], isCounted: true }),

@@ -114,6 +114,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.SeenPath 2 fileId optional int64 -",
   "field alluxio.grpc.file.SeenPath 3 xattr repeated map<string,bytes> -",
   "field alluxio.grpc.file.GetPinnedFileIdsPResponse 1000 unpersisted_count optional int32 -",
+  "field alluxio.grpc.file.GetPinnedFileIdsPResponse 1001 has_shares optional bool -",
   "field alluxio.grpc.block.CommitBlockPOptions 1000 is_with_file optional bool -",
   "field alluxio.grpc.file.CompleteFilePOptions 1000 last_block_id optional int64 -",
   "field alluxio.grpc.file.CompleteFilePOptions 1001 last_block_length optional int64 -",

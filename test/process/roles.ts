@@ -90,6 +90,7 @@ function requestFor(name: string, { path, blockId }: File, caller: string): unkn
     AddToken: { user: caller, hash: randomBytes(32), canWrite: false },
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
     Derive: { block: { id: blockId | 0x40_0000n, lengthBytes: 1, isFull: false } },
+    Exchange: { workerId: 1n },
     GetQuotas: {},
     CheckLoad: { path },
     MakeNode: { path: `${path}2`, type: FileType.FIFO, mode: 0o600 },

@@ -11,3 +11,8 @@ export function reservableBytesOf(capacityBytes: number): number {
   const forWriters = Math.min(capacityBytes / 4, Math.max(capacityBytes / 10, WRITERS_BYTES));
   return Math.floor(capacityBytes - forWriters);
 }
+
+/** Directories with a share of the cache. Each search for space looks at all of them. */
+export const SHARES_MAX = 256;
+/** Files whose shares a worker asks for at a time: a few milliseconds of the leader's work. */
+export const SHARE_FILES_MAX = 1000;

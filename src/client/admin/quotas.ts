@@ -2,7 +2,7 @@
  * Quotas of folders and users.
  * @module
  */
-import { ignoring } from "../../base/common/errors.ts";
+import { ignoring, RockpoolError } from "../../base/common/errors.ts";
 import { type QuotaFacts, Quotas as Service } from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions } from "../options.ts";
 import type { MasterPort } from "../ports.ts";
@@ -16,6 +16,8 @@ export type QuotaLimits = {
   readonly bytesMax?: number | null;
   /** For files and directories together. */
   readonly filesMax?: number | null;
+  /** A folder's share of the cache, for all workers together. */
+  readonly cacheBytes?: number | null;
 };
 
 export type KnownQuotas = {
@@ -39,16 +41,25 @@ export class Quotas {
   /**
    * Limits what may be below a folder, or what a user may own. Limits may be lower than what is
    * there; then nothing can be added.
-   * @throws RockpoolError PERMISSION_DENIED for others than administrators; NOT_FOUND
+   * @throws RockpoolError PERMISSION_DENIED for others than administrators; NOT_FOUND;
+   * FAILED_PRECONDITION for a share that does not fit
    */
   async set(target: QuotaTarget, limits: QuotaLimits, options: CallOptions = {}): Promise<void> {
     const [bytes, files] = [limitOf(limits.bytesMax), limitOf(limits.filesMax)];
+    const cache = limitOf(limits.cacheBytes);
     const request = {
       ...target,
+      ...(cache === undefined ? {} : { cache }),
       ...(bytes === undefined ? {} : { bytes }),
       ...(files === undefined ? {} : { files }),
     };
-    await this.#masters.unary(methods.SetQuota, request, options.signal ?? null);
+    const answer = await this.#masters.unary(methods.SetQuota, request, options.signal ?? null);
+    if (cache?.max !== undefined && answer.knowsShares !== true)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        "The masters know no shares of the cache",
+        "Upgrade them, and try again",
+      );
   }
 
   /** The quotas that bind changes at a path: of the folders there and above, and of the user. */

@@ -27,7 +27,7 @@ import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
 import { CacheOnlyFiles } from "../../master/health/cache_only_files.ts";
 import { type ClusterCondition, NAMED_MAX, problemsOf } from "../../master/health/problems.ts";
 import { queryUsage, type Viewer } from "../../master/health/usage_query.ts";
-import type { PinUse } from "../../master/leader/quotas/cache_room.ts";
+import type { RoomUse } from "../../master/leader/quotas/cache_room.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
 import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
@@ -58,7 +58,7 @@ export class MasterHealth {
   readonly #startedMs: number;
   /** The latest probe of each store. */
   readonly #probes = new BoundedMap<string, Probe>(PROBES_MAX);
-  #pinUse: PinUse | null = null;
+  #roomUse: RoomUse | null = null;
   #backlog = new BacklogCount();
   readonly #counting = new SingleFlight();
   #clientBytes = 0;
@@ -180,7 +180,7 @@ export class MasterHealth {
       failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,
       lostFiles: { count: census.lostFileCount, paths: this.#pathsOf(lostFileIds) },
       cacheOnlyFiles: readOr({ count: 0, paths: [] }, () => this.cacheOnly.list()),
-      pins: isServing ? this.#pins() : null,
+      room: isServing ? this.#room() : null,
       silentWorkers: workers.filter(({ isSilent }) => isSilent).map(({ rpc }) => rpc),
       ...(leader === null && { leaderless: { masters: members, votes: this.#votes } }),
       liveWorkerCount: workers.filter(({ state }) => state === "live").length,
@@ -205,16 +205,16 @@ export class MasterHealth {
     return readOr([], () => fileIds.flatMap((id) => this.#parts.state.view.pathOf(id) ?? []));
   }
 
-  #pins(): Required<ClusterCondition>["pins"] {
-    if (this.#pinUse === null) return null;
+  #room(): Required<ClusterCondition>["room"] {
+    if (this.#roomUse === null) return null;
     const fileIds = readOr([], () => this.#parts.state.view.pinnedFiles(null, NAMED_MAX));
-    return { ...this.#pinUse, paths: this.#pathsOf(fileIds) };
+    return { ...this.#roomUse, paths: this.#pathsOf(fileIds) };
   }
 
   async #countPins(): Promise<void> {
     if (!this.#parts.isServing()) return;
     // The count fails when leadership is lost.
-    this.#pinUse = await this.#parts.namespace.room.pinUse().catch(ignoring());
+    this.#roomUse = await this.#parts.namespace.room.use().catch(ignoring());
   }
 
   #silenceMsOf(ufsUri: string): number {

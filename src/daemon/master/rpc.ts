@@ -106,6 +106,7 @@ function servicePorts(
     tokens: parts.tokens,
     quotas: parts.quotas,
     room: namespace.room,
+    shares: namespace.shares,
     isServing: parts.isServing,
     principalOf: ({ user, groups }) => principals.principalOf(user, groups),
     pinnedFileIds: () => pinnedFileIds(state.view),

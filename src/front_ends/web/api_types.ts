@@ -202,6 +202,8 @@ export type QuotaShape = {
   /** Null: no limit. */
   readonly bytesMax: number | null;
   readonly filesMax: number | null;
+  /** Its share of the cache. */
+  readonly cacheBytes?: number;
 };
 
 export type FileEntry = {

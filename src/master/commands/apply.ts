@@ -250,6 +250,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   schedulePersist: planned(checkSchedulePersist, schedulePersist),
   setAcl: planned(checkSetAcl, setAcl),
   setAttribute: planned(checkSetAttribute, setAttribute),
+  setCacheShare: planned(checkSetFolderQuota, setFolderQuota),
   setFolderQuota: planned(checkSetFolderQuota, setFolderQuota),
   setLock: planned(checkSetLock, (change, locks, { nodeId }) => setLock(change, nodeId, locks)),
   setMedia: planned(checkSetMedia, setMedia),

@@ -29,6 +29,7 @@ import {
 } from "./context.ts";
 
 type QuotaChange = Pick<CommandOf<"setUserQuota">, "bytes" | "files">;
+type FolderCommand = CommandOf<"setFolderQuota"> | CommandOf<"setCacheShare">;
 
 function changed(before: Quota | null, { bytes, files }: QuotaChange): Quota {
   return {
@@ -38,10 +39,7 @@ function changed(before: Quota | null, { bytes, files }: QuotaChange): Quota {
 }
 
 /** @throws RockpoolError PERMISSION_DENIED, NOT_FOUND, INVALID_ARGUMENT */
-export function checkSetFolderQuota(
-  context: CheckContext,
-  { path }: CommandOf<"setFolderQuota">,
-): Inode {
+export function checkSetFolderQuota(context: CheckContext, { path }: FolderCommand): Inode {
   checkSuperuser(context.principal);
   const folder = lastOf(walkToExisting(context, path));
   if (folder.kind === "file") throw invalid(`${path} is a file`, "Give a quota to its folder");
@@ -51,9 +49,14 @@ export function checkSetFolderQuota(
 export function setFolderQuota(
   { editor }: ChangeContext,
   { id }: Inode,
-  command: CommandOf<"setFolderQuota">,
+  command: FolderCommand,
 ): Outcome {
-  const quota = changed(folderQuota(editor.transaction, id), command);
+  const before = folderQuota(editor.transaction, id);
+  const cacheBytes = command.kind === "setCacheShare" ? command.cacheBytes : before?.cacheBytes;
+  const quota = {
+    ...changed(before, command),
+    ...(typeof cacheBytes === "number" && { cacheBytes }),
+  };
   editor.putQuota(idKey(FOLDER_QUOTAS, id), quota);
   return NOTHING;
 }

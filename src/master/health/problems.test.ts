@@ -18,6 +18,11 @@ const masters = (...states: readonly boolean[]) =>
 const textsOf = (change: Partial<ClusterCondition>) =>
   problemsOf({ ...SOUND, ...change }).map(({ text }) => text);
 
+const roomWith = (pinnedBytes: number) => ({
+  pins: [{ path: null, pinnedBytes, limitBytes: 100 }],
+  ...{ sharesBytes: 0, reservableBytes: 100, paths: [] },
+});
+
 const SECRET = ["/secret"];
 const WORST: ClusterCondition = {
   stores: [
@@ -29,7 +34,10 @@ const WORST: ClusterCondition = {
   ...{ hasFailedPersists: true, failedChangeCount: 1, liveWorkerCount: 0 },
   ...{ conflicts: SECRET, blockersOfDeletes: SECRET },
   ...{ lostFiles: { count: 1, paths: SECRET }, cacheOnlyFiles: { count: 1, paths: SECRET } },
-  pins: { pinnedBytes: 2, limitBytes: 1, paths: SECRET },
+  room: {
+    pins: [null, parsePath("/secret")].map((path) => ({ path, pinnedBytes: 2, limitBytes: 1 })),
+    ...{ sharesBytes: 2, reservableBytes: 1, paths: SECRET },
+  },
   degradedWorkers: (["link", "store", "disk"] as const).map((cause) => ({
     ...{
       worker: "w0:1",
@@ -49,8 +57,7 @@ const WORST: ClusterCondition = {
 };
 
 test("a sound cluster has no problem", () => {
-  const pins = { pinnedBytes: 90, limitBytes: 100, paths: [] };
-  assert.deepEqual(textsOf({ pins, stores: [{ ...STORE, silentMs: 100 }] }), []);
+  assert.deepEqual(textsOf({ room: roomWith(90), stores: [{ ...STORE, silentMs: 100 }] }), []);
 });
 
 test("a lost quorum is told from an election, and names the missing masters", () => {
@@ -63,8 +70,10 @@ test("a lost quorum is told from an election, and names the missing masters", ()
 });
 
 test("a cache full of pins, and a store that hangs, are problems", () => {
-  const pins = { pinnedBytes: 99, limitBytes: 100, paths: [] };
-  assert.match(textsOf({ pins }).join(), /full of pins: they need 99B, .* at most 100B/);
+  assert.match(
+    textsOf({ room: roomWith(99) }).join(),
+    /full of pins: they need 99B, .* at most 100B/,
+  );
   assert.match(textsOf({ stores: [{ ...STORE, silentMs: 2000 }] }).join(), /does not answer/);
 });
 

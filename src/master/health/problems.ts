@@ -6,7 +6,7 @@
 import { formatSize } from "../../base/common/units.ts";
 import { type DegradedWorker, openTextOf } from "../../base/common/worker_faults.ts";
 import type { Backlog, Problem, StoreHealth } from "../../base/telemetry/health_report.ts";
-import type { PinUse } from "../leader/quotas/cache_room.ts";
+import type { RoomUse } from "../leader/quotas/cache_room.ts";
 import type { Held } from "../model/suspension.ts";
 import type { SkewedMaster } from "./cluster_clock.ts";
 
@@ -61,7 +61,8 @@ export type ClusterCondition = {
   readonly lostFiles?: Files;
   /** Complete files that are not about to be persisted. */
   readonly cacheOnlyFiles?: Files;
-  readonly pins?: (PinUse & Pick<Files, "paths">) | null;
+  /** With the paths of some pinned files. */
+  readonly room?: (RoomUse & Pick<Files, "paths">) | null;
   readonly liveWorkerCount: number;
   readonly degradedWorkers?: readonly DegradedWorker[];
   /** Addresses. */
@@ -148,12 +149,34 @@ function* backlogProblems({ backlog, hasFailedPersists, failedChangeCount }: Clu
     yield warning(`Changes that under stores have not made: ${failedChangeCount}`, SEE_CHANGES);
 }
 
-function* cacheProblems({ pins = null }: ClusterCondition) {
-  if (pins !== null && pins.pinnedBytes > PINS_FULL_SHARE * pins.limitBytes)
+function* cacheProblems({ room = null }: ClusterCondition) {
+  if (room === null) return;
+  const { pins, paths, sharesBytes, reservableBytes } = room;
+  const full = pins.filter((one) => one.pinnedBytes > PINS_FULL_SHARE * one.limitBytes);
+  const figuresOf = ({ pinnedBytes, limitBytes }: RoomUse["pins"][number]) =>
+    `they need ${formatSize(pinnedBytes)}, and workers keep at most ${formatSize(limitBytes)} for them`;
+  const unpin = "`rockpool fs ls -R -p /` lists them. Run `rockpool fs unpin PATH`";
+  const common = full.find(({ path }) => path === null);
+  if (common !== undefined)
     yield warning(
-      `The cache is full of pins: they need ${formatSize(pins.pinnedBytes)}, and workers keep at most ${formatSize(pins.limitBytes)} for them`,
-      "Run `rockpool fs unpin PATH`, or add cache space. `rockpool fs ls -R -p /` lists all pins",
-      pins,
+      `The cache is full of pins: ${figuresOf(common)}`,
+      `${unpin}, or add cache space`,
+      { paths },
+    );
+  // A team may pin all of its share.
+  const beyond = full.filter((one) => one.path !== null && one.pinnedBytes > one.limitBytes);
+  if (beyond.length > 0)
+    yield warning(
+      "Pins exceed their directory's share of the cache",
+      `${unpin}, or raise the share`,
+      {
+        details: beyond.map((one) => `${one.path}: ${figuresOf(one)}`),
+      },
+    );
+  if (sharesBytes > reservableBytes)
+    yield warning(
+      `The shares of the cache add up to ${formatSize(sharesBytes)}, and the workers keep at most ${formatSize(reservableBytes)} for them`,
+      "Add workers, or lower shares. `rockpool fs quota show` lists them",
     );
 }
 

@@ -26,6 +26,7 @@ const SUSPEND_FIXTURE = "test/fixtures/commands-suspend-v1.bin";
 const MODES_FIXTURE = "test/fixtures/commands-modes-v1.bin";
 const RENEWAL_FIXTURE = "test/fixtures/commands-renewal-v1.bin";
 const SEEN_FIXTURE = "test/fixtures/commands-seen-v1.bin";
+const SHARE_FIXTURE = "test/fixtures/commands-share-v1.bin";
 const QUOTA_FIXTURE = "test/fixtures/commands-quota-v1.bin";
 const TOKENS_FIXTURE = "test/fixtures/commands-tokens-v1.bin";
 const RESTORED_FIXTURE = "test/fixtures/commands-restored-v1.bin";
@@ -422,6 +423,12 @@ const QUOTA_COMMANDS: readonly Command[] = [
   { kind: "setUserQuota", user: "änn", bytes: { max: null }, files: { max: 1_000_000 } },
 ];
 
+/** Command added with shares of the cache; never change it. */
+const SHARE_COMMANDS: readonly Command[] = [
+  { kind: "setCacheShare", path, bytes: null, files: { max: 7 }, cacheBytes: 2 ** 41 },
+  { kind: "setCacheShare", path, bytes: { max: null }, files: null, cacheBytes: null },
+];
+
 const replacement = {
   ...{ kind: "replaceFile" as const, path, isRecursive: true, isOverwrite: true, mode: 0o644 },
   ...{ blockSizeBytes: 1024, replicationMin: 0, replicationMax: -1, ...ttl, xattr },
@@ -473,6 +480,7 @@ const FILES = [
   [FINISH_FIXTURE, entriesOf(FINISH_COMMANDS)],
   [RESTORED_FIXTURE, entriesOf(RESTORED_COMMANDS)],
   [QUOTA_FIXTURE, entriesOf(QUOTA_COMMANDS)],
+  [SHARE_FIXTURE, entriesOf(SHARE_COMMANDS)],
   [REPLACE_FIXTURE, entriesOf(REPLACE_COMMANDS)],
 ] as const;
 const ENTRIES = FILES.flatMap(([, entries]) => entries);

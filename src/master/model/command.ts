@@ -540,6 +540,8 @@ const command = union({
   ],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
+  /** The same, and sets the directory's share of the cache; null removes that. */
+  setCacheShare: [120, struct({ path, ...limits, cacheBytes: nullable(uint) })],
   /** Limits what a user may own. */
   setUserQuota: [53, struct({ user: text, ...limits })],
   /**

@@ -12,6 +12,7 @@ const LEVELS: Readonly<Partial<Record<Command["kind"], number>>> = {
   suspend: 17,
   resume: 17,
   restrictModes: 17,
+  setCacheShare: 17,
 };
 
 /** 0 for a command that every master beside this one can decode. */

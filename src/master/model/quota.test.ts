@@ -51,6 +51,20 @@ test("limits are set one by one, and go with their folder", () => {
   assert.deepEqual([...store.range({ start: Uint8Array.of(0xf9), end: Uint8Array.of(0xfc) })], []);
 });
 
+test("a share has a row of version 2, and is set apart from the limits", () => {
+  const replica = new Replica();
+  replica.run(INITIALIZE);
+  const change = { path: at("/"), bytes: null, files: null };
+  const quotaNow = () => folderQuotas(replica.store, null, 9)[0]?.quota;
+  replica.run({ kind: "setCacheShare", ...change, cacheBytes: 5 });
+  replica.run({ kind: "setFolderQuota", ...change, bytes: { max: 7 } });
+  const both = { bytesMax: 7, filesMax: null, cacheBytes: 5 };
+  assert.deepEqual(quotaNow(), both);
+  assert.equal(Buffer.from(quotaRow.encode(both)).toString("hex"), "0201070005");
+  replica.run({ kind: "setCacheShare", ...change, cacheBytes: null });
+  assert.deepEqual(quotaNow(), { bytesMax: 7, filesMax: null });
+});
+
 test("a file, a missing path and a nameless user get no quota", () => {
   const replica = new Replica();
   replica.run(INITIALIZE);

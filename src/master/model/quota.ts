@@ -3,7 +3,8 @@
  *
  * ```
  * 0f directoryId:8             → u8 version (1), then the fields of {@link quota} in their order
- * 10 user                      → the same
+ *                                or version 2: the same, and the folder's share of the cache
+ * 10 user                      → version 1
  * ```
  * A folder's row is removed with its inode. Rows without any limit are not kept. The tables are
  * part of backups. What is used is not stored here, but derived (usage_index.ts).
@@ -23,8 +24,23 @@ export const quota = struct({
   /** For files and directories together; the folder itself does not count. */
   filesMax: nullable(uint),
 });
-export type Quota = ValueOf<typeof quota>;
-export const quotaRow = row(quota);
+export type Quota = ValueOf<typeof quota> & {
+  /** A folder's share of the cache, for all workers together. */
+  readonly cacheBytes?: number;
+};
+
+const SHARE_VERSION = 2;
+const limitsRow = row(quota);
+const shareRow = row(struct({ limits: quota, cacheBytes: uint }), SHARE_VERSION);
+export const quotaRow = {
+  encode: ({ cacheBytes, ...limits }: Quota): Uint8Array =>
+    cacheBytes === undefined ? limitsRow.encode(limits) : shareRow.encode({ limits, cacheBytes }),
+  decode(bytes: Uint8Array): Quota {
+    if (bytes[0] !== SHARE_VERSION) return limitsRow.decode(bytes);
+    const { limits, cacheBytes } = shareRow.decode(bytes);
+    return { ...limits, cacheBytes };
+  },
+};
 
 /** Users with longer names have no quota of their own, since keys are short. */
 export const QUOTA_USER_CHARS_MAX = 256;
@@ -93,6 +109,7 @@ export function userQuotas(
 
 /** Stores a quota; removes the row when nothing is limited. */
 export function putQuota(transaction: KeyValueTransaction, key: Uint8Array, value: Quota): void {
-  if (value.bytesMax === null && value.filesMax === null) transaction.remove(key);
+  const { bytesMax, filesMax, cacheBytes } = value;
+  if (bytesMax === null && filesMax === null && cacheBytes === undefined) transaction.remove(key);
   else transaction.put(key, quotaRow.encode(value));
 }

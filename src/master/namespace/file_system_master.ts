@@ -29,6 +29,7 @@ import { Mounter } from "../leader/mounts/mount_checks.ts";
 import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { Proposer } from "../leader/proposer.ts";
 import { CacheRoom } from "../leader/quotas/cache_room.ts";
+import { CacheShares } from "../leader/quotas/cache_shares.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
 import { Sessions } from "../leader/sessions/sessions.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
@@ -131,6 +132,7 @@ export type NamespaceServices = {
   readonly openUploads: Pick<OpenUploads, "begin">;
   readonly edits: FileEdits;
   readonly room: CacheRoom;
+  readonly shares: CacheShares;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
   readonly storeLinks: StoreLinks;
@@ -193,7 +195,8 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const jobs = new JobCommits({ ...stores, barrier });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
   const reader = new NamespaceReader({ ...leader, loader, shown, sessions, localHost });
-  const room = new CacheRoom({ ...leader, workers, filesAt: reader.filesAt.bind(reader) });
+  const shares = new CacheShares({ ...leader, workers });
+  const room = new CacheRoom({ ...leader, shares, filesAt: reader.filesAt.bind(reader) });
 
   const calls: NamespaceParts = {
     ...stores,
@@ -235,6 +238,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     barrier,
     staging,
     room,
+    shares,
     lazyLeases: lazy,
     openUploads,
     ttl,

@@ -18,7 +18,7 @@ import type { CallParts } from "../leader/call_parts.ts";
 import type { PersistWaits } from "../leader/durability/persist_waits.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
-import type { CacheRoom } from "../leader/quotas/cache_room.ts";
+import type { CacheRoom, FileAt } from "../leader/quotas/cache_room.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { Evictions } from "../leader/sync/evictions.ts";
 import type { ShownVersions } from "../leader/sync/shown_versions.ts";
@@ -36,7 +36,7 @@ import type {
   MountPoint,
   StatusOptions,
 } from "../model/api.ts";
-import { type DirectoryInode, type FileInode, type Inode, isSetAside } from "../model/inode.ts";
+import { type DirectoryInode, type Inode, isSetAside } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
 import { leaseOf } from "../model/lease.ts";
 import {
@@ -229,15 +229,15 @@ export class NamespaceReader {
   }
 
   /** The files at and below a path, as far as the caller may list them. */
-  async *filesAt(call: Call, path: Path): AsyncGenerator<FileInode> {
+  async *filesAt(call: Call, path: Path): AsyncGenerator<FileAt> {
     await this.#begin();
     await this.#parts.loader.ensureLoaded(path, freshnessFor(call));
     const inode = lastOf(walkToExisting(this.contextOf(call), path));
     const parts = this.listingParts(call, "once", recursiveWalk(path));
-    if (inode.kind === "file") yield inode;
+    if (inode.kind === "file") yield { path, file: inode };
     else if (parts.mayEnter(inode))
       for await (const batch of descendants(parts, { path, inode }))
-        for (const listed of batch) if (listed.inode.kind === "file") yield listed.inode;
+        for (const { path, inode: file } of batch) if (file.kind === "file") yield { path, file };
   }
 
   #evictionsIn(call: Call, top: Path, loadMetadata: LoadMetadata): Evictions {

@@ -26,6 +26,7 @@ import type { Reported } from "../health/activity.ts";
 import type { FileEdits } from "../leader/edits/file_edits.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
 import type { CacheRoom } from "../leader/quotas/cache_room.ts";
+import type { CacheShares } from "../leader/quotas/cache_shares.ts";
 import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
@@ -127,7 +128,8 @@ export type MasterServicePorts = {
   readonly loadJobs: Pick<LoadJobs, "submit" | "stopJob" | "progress">;
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;
   readonly quotas: Pick<Quotas, "set" | "at" | "all">;
-  readonly room: Pick<CacheRoom, "checkLoad">;
+  readonly room: Pick<CacheRoom, "checkLoad" | "checkShare">;
+  readonly shares: Pick<CacheShares, "list" | "shareOf" | "cachedBytes" | "allowancesFor">;
   /** Whether this master leads and has applied the first entry of its term. */
   readonly isServing: () => boolean;
   readonly principalOf: (caller: Caller) => Principal | Promise<Principal>;

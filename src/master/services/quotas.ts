@@ -1,11 +1,15 @@
 /**
- * Service for quotas: administrators set them, users see what is left.
+ * Services for quotas: administrators set them, users see what is left, and workers keep the shares
+ * of the cache.
  * @module
  */
+import { SHARE_FILES_MAX, SHARES_MAX } from "../../base/common/cache_room.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
+import type { InodeId } from "../../base/common/ids.ts";
 import { parsePath } from "../../base/common/path.ts";
-import { type QuotaLimit, Quotas } from "../../network/proto/gen/rockpool_internal.ts";
+import { CacheShares, type QuotaLimit, Quotas } from "../../network/proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../network/rpc/service.ts";
+import type { ShareUse } from "../leader/quotas/cache_shares.ts";
 import type { QuotaList, QuotaOwner } from "../leader/quotas/quotas.ts";
 import {
   callOf,
@@ -14,6 +18,7 @@ import {
   type MasterServicePorts,
   requireSuperuser,
 } from "./ports.ts";
+import { workerIdFromWire } from "./wire_codec.ts";
 
 function limitOf(given: QuotaLimit | undefined): { readonly max: number | null } | null {
   if (given === undefined) return null;
@@ -35,9 +40,28 @@ function ownerOf({
   throw new RockpoolError("INVALID_ARGUMENT", "A quota is for a folder or for a user", "Name one");
 }
 
-function toWire({ quotas, isCounted }: QuotaList) {
+/** @returns the field of the limits; none when the share stays as it is */
+function checkedShare({ room }: MasterServicePorts, owner: QuotaOwner, given?: QuotaLimit) {
+  const cacheBytes = limitOf(given)?.max;
+  if (cacheBytes === undefined) return {};
+  if (cacheBytes === null) return { cacheBytes };
+  if (owner.kind === "user")
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      "A user has no share of the cache",
+      "Give one to a directory",
+    );
+  room.checkShare(owner.path, cacheBytes);
+  return { cacheBytes };
+}
+
+function toWire({ shares }: MasterServicePorts, { quotas, isCounted }: QuotaList) {
+  const cached = shares.cachedBytes();
+  const cachedAt = new Map(shares.list().map(({ id, path }) => [path, cached.get(id)]));
   return {
-    quotas: quotas.map(({ owner, quota: { bytesMax, filesMax }, used }) => ({
+    quotas: quotas.map(({ owner, quota: { bytesMax, filesMax, cacheBytes }, used }) => ({
+      ...(owner.kind === "folder" &&
+        cacheBytes !== undefined && { cacheBytes, cachedBytes: cachedAt.get(owner.path) ?? 0 }),
       ...(owner.kind === "folder" ? { path: owner.path } : { user: owner.user }),
       ...(bytesMax === null ? {} : { bytesMax }),
       ...(filesMax === null ? {} : { filesMax }),
@@ -64,8 +88,8 @@ export function quotasService(ports: MasterServicePorts): ServiceTable {
         if (owner.kind === "folder")
           await fileSystem.getStatus(call, owner.path, { loadMetadata: "once", accessBits: 0 });
         const limits = { bytes: limitOf(request.bytes), files: limitOf(request.files) };
-        await quotas.set(call, owner, limits);
-        return {};
+        await quotas.set(call, owner, { ...limits, ...checkedShare(ports, owner, request.cache) });
+        return { knowsShares: true };
       }),
       leaderUnary(ports, methods.CheckLoad, async ({ path }, context) => {
         await ports.room.checkLoad(await callOf(ports, context), parsePath(path));
@@ -74,9 +98,24 @@ export function quotasService(ports: MasterServicePorts): ServiceTable {
       leaderUnary(ports, methods.GetQuotas, async ({ path }, context) => {
         const call = await callOf(ports, context);
         return toWire(
+          ports,
           path === undefined ? await quotas.all(call) : await quotas.at(call, parsePath(path)),
         );
       }),
     ],
   };
+}
+
+export function cacheSharesService(ports: MasterServicePorts): ServiceTable {
+  const { shares } = ports;
+  const exchange = leaderUnary(ports, CacheShares.methods.Exchange, (request) => {
+    // Ids that are no inode's are not found.
+    const uses = (request.uses as readonly ShareUse[]).slice(0, SHARES_MAX);
+    const fileIds = (request.fileIds as readonly InodeId[]).slice(0, SHARE_FILES_MAX);
+    return {
+      allowances: shares.allowancesFor(workerIdFromWire(request.workerId), uses),
+      shareIds: fileIds.map((id) => shares.shareOf(id) ?? -1n),
+    };
+  });
+  return { name: CacheShares.name, isAuthenticated: true, isForMembers: true, methods: [exchange] };
 }

@@ -31,7 +31,7 @@ import { metaClientService, metricsService } from "./meta.ts";
 import { type MasterServicePorts, requireServing } from "./ports.ts";
 import { posixService } from "./posix.ts";
 import { metaProxyService, Proxies } from "./proxies.ts";
-import { quotasService } from "./quotas.ts";
+import { cacheSharesService, quotasService } from "./quotas.ts";
 import { sessionsService } from "./sessions.ts";
 import { underStoreAdminService } from "./store_changes.ts";
 import { uploadsService } from "./uploads.ts";
@@ -81,6 +81,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     loginTokensService(ports),
     tokenHoldersService(ports),
     quotasService(ports),
+    cacheSharesService(ports),
     ...(ports.sessions === undefined ? [] : [sessionsService(ports, ports.sessions)]),
     posixService(ports),
     clusterIdentityService(ports),

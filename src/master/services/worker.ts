@@ -140,7 +140,10 @@ export function fileSystemWorkerService(ports: MasterServicePorts): ServiceTable
   // All workers ask every second. The list may be long, so it is read and encoded once for all
   // waiting requests.
   const pinned = new SharedAnswer(async () =>
-    pinnedShape.response.encode(await ports.pinnedFileIds()),
+    pinnedShape.response.encode({
+      ...(await ports.pinnedFileIds()),
+      ...(ports.shares.list().length > 0 && { hasShares: true }),
+    }),
   );
   return {
     name,

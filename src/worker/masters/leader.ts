@@ -10,9 +10,11 @@ import {
 } from "../../network/proto/gen/block_master.ts";
 import type { WorkerNetAddress } from "../../network/proto/gen/common.ts";
 import { FileSystemMasterWorkerService } from "../../network/proto/gen/file_system_master.ts";
+import { CacheShares, type ShareUse } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BlockAddress, LeaderCalls, LeaderPort, MountFacts } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { PinList } from "../store/eviction/pins.ts";
+import type { ShareAnswer } from "./share_sync.ts";
 
 /** Where a worker serves blocks; empty for an incomplete address. */
 export function blockAddressOf(address: WorkerNetAddress | undefined): BlockAddress[] {
@@ -111,15 +113,27 @@ export class Leader implements LeaderPort {
     );
   }
 
-  async pinnedFiles(): Promise<PinList> {
-    const { pinnedFileIds, unpersistedCount = pinnedFileIds.length } = await this.#calls.unary(
-      FileSystemMasterWorkerService.methods.GetPinnedFileIds,
-      {},
-    );
+  async pinnedFiles(): Promise<PinList & { readonly hasShares: boolean }> {
+    const {
+      pinnedFileIds,
+      unpersistedCount = pinnedFileIds.length,
+      hasShares = false,
+    } = await this.#calls.unary(FileSystemMasterWorkerService.methods.GetPinnedFileIds, {});
     const ids = pinnedFileIds as readonly InodeId[]; // ids that the master gave out are file ids
     return {
       unpersisted: new Set(ids.slice(0, unpersistedCount)),
       byUsers: new Set(ids.slice(unpersistedCount)),
+      hasShares,
+    };
+  }
+
+  async shares(uses: readonly ShareUse[], fileIds: readonly InodeId[]): Promise<ShareAnswer> {
+    const request = { workerId: await this.ownId(), uses, fileIds };
+    const { allowances, shareIds } = await this.#calls.unary(CacheShares.methods.Exchange, request);
+    // Ids of the master.
+    return {
+      allowances: allowances as ShareAnswer["allowances"],
+      shareIds: shareIds.map((id) => (id < 0n ? null : (id as InodeId))),
     };
   }
 }

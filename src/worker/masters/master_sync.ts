@@ -15,6 +15,7 @@ import type { MasterEvent, MasterState } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Leader } from "./leader.ts";
 import type { MasterLink } from "./master_link.ts";
+import { ShareSync } from "./share_sync.ts";
 
 export type MasterAddress = { readonly host: string; readonly port: number };
 
@@ -34,6 +35,7 @@ export class MasterSync {
   #wanted = new Set<string>();
   readonly #leader: Leader;
   readonly #store: BlockStore;
+  readonly #shares: ShareSync;
   readonly #world: World;
   readonly #options: { readonly pinIntervalMs: number; readonly silenceMs: number };
   readonly #onEvent: (event: MasterEvent) => void;
@@ -59,6 +61,11 @@ export class MasterSync {
     this.#leader = deps.leader;
     this.#store = deps.store;
     this.#world = deps.world;
+    this.#shares = new ShareSync({
+      cache: deps.store.sharing,
+      ask: (uses, fileIds) => deps.leader.shares(uses, fileIds),
+      world: deps.world,
+    });
     this.#options = deps.options;
     this.#onEvent = deps.onEvent;
     this.#pauses = new Pauses(deps.world.timers);
@@ -108,6 +115,7 @@ export class MasterSync {
     this.#pauses.end();
     await Promise.all([...this.#links.values()].map((link) => link.stop()));
     await this.#loop;
+    await this.#shares.stop();
   }
 
   /** Resolves when every master that can be reached knows the worker. */
@@ -142,7 +150,9 @@ export class MasterSync {
       this.#dropThoseGone();
       try {
         const askedMs = this.#world.clock.monotonicMs();
-        this.#store.setPinned(await this.#leader.pinnedFiles(), askedMs);
+        const list = await this.#leader.pinnedFiles();
+        this.#store.setPinned(list, askedMs);
+        this.#shares.setWanted(list.hasShares);
         this.#ledAtMs = this.#world.clock.monotonicMs();
       } catch (error) {
         // The former list stays in force: keeping too many blocks pinned loses no data.

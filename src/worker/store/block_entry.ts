@@ -33,6 +33,19 @@ export type Protection = {
   readonly persistedAtMs: number;
 };
 
+/** The blocks of a directory with a share of the cache, or those without any (share_order.ts). */
+export type Pool = {
+  /** With the length at which each was counted, since partial blocks grow. Only for a share. */
+  readonly members: Map<BlockEntry, number>;
+  bytes: number;
+  /** Bytes that stay for users' pins (pins.ts). */
+  heldBytes: number;
+  /** The share of all workers together, and this worker's part of it. */
+  shareBytes: number;
+  allowedBytes: number;
+  usedAtMs: number;
+};
+
 /**
  * A worker may have millions of these. Each field costs 8 bytes, and a number that is not a small
  * integer 16 more. So flags share one field, and times are null while they do not matter.
@@ -47,6 +60,7 @@ export class BlockEntry {
   uses = 0;
   /** Bytes that were read from it until it was proven. */
   servedBytes = 0;
+  share: Pool | null = null;
   protection: Protection | null = null;
   /** When the master last said that the block is not expendable. */
   neededAtMs: number | null = null;

@@ -26,9 +26,10 @@ import { BlockWriter, type WriterOptions } from "./block_writer.ts";
 import { Directories, directorySpecs, type StoragePlace } from "./directories.ts";
 import { DirectoryHealth } from "./directory_health.ts";
 import { unlessOfDisk } from "./disk.ts";
-import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
+import { LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { LirsOrder } from "./eviction/lirs_order.ts";
 import type { PinList } from "./eviction/pins.ts";
+import type { OrderFactory } from "./eviction/share_order.ts";
 import { SpaceAllocator } from "./eviction/space_allocator.ts";
 import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
@@ -192,9 +193,9 @@ export class BlockStore {
     return store;
   }
 
-  #orderOf({ eviction = "lirs" }: BlockStoreOptions): EvictionOrder {
-    if (eviction === "lirs") return new LirsOrder(() => this.#tiers);
-    return eviction === "lru" ? new LruOrder() : new LrfuOrder(eviction);
+  #orderOf({ eviction = "lirs" }: BlockStoreOptions): OrderFactory {
+    if (eviction === "lirs") return (cache) => new LirsOrder(cache);
+    return () => (eviction === "lru" ? new LruOrder() : new LrfuOrder(eviction));
   }
 
   /** Closes all open files. The store must not be used after that. */
@@ -345,10 +346,14 @@ export class BlockStore {
     this.#tiers.setPinned(list, this.#deps.clock.monotonicMs(), askedMs);
   }
 
+  get sharing(): Pick<StorageTiers, "shares" | "entries" | "setShare" | "setAllowances"> {
+    return this.#tiers;
+  }
+
   /** Whether a pinned block would only displace other pinned ones. */
   isBeyondPinLimit(id: BlockId, lengthBytes: number): boolean {
     const { pins, quotas } = this.#tiers;
-    return pins.isBeyondLimit(id, lengthBytes) && quotas.best(lengthBytes, {}) === null;
+    return pins.isBeyondLimit(id) && quotas.best(lengthBytes, {}) === null;
   }
 
   /**

@@ -8,15 +8,14 @@
  *
  * Invariants: a directory is charged for its blocks, for its reservations and for blocks that were
  * removed while somebody still reads them. A block is never evicted while it is in use, held by
- * a pin, just written by a client, or perhaps the only copy of its bytes. A use ends when the last
- * reader leaves.
+ * a pin or a share, just written by a client, or perhaps the only copy of its bytes. A use ends
+ * when the last reader leaves.
  *
  * This class does not know which files are in the under store. So `reserve` and `extend` may return
  * questions instead of space; the caller finds the answers, notes them with `noteExpendable` and
  * `noteNeeded`, and tries again.
  * @module
  */
-import { reservableBytesOf } from "../../base/common/cache_room.ts";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import { fileIdOfBlock } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
@@ -29,9 +28,10 @@ import {
   type Usage,
 } from "./block_entry.ts";
 import { DirectoryQuotas, type DirectorySpec, type PlacementRequest } from "./directory_quotas.ts";
-import { type EvictionOrder, LruOrder, type Reach } from "./eviction/eviction_order.ts";
+import { LruOrder, type Reach } from "./eviction/eviction_order.ts";
 import { ExtrasFirst } from "./eviction/extras_first.ts";
 import { type PinList, Pins } from "./eviction/pins.ts";
+import { type Allowance, type OrderFactory, ShareOrder } from "./eviction/share_order.ts";
 
 /** Blocks that a waiting writer asks about each time. */
 const KEPT_MAX = 64;
@@ -69,6 +69,8 @@ const UNTIL_FIRST_LIST: Protection = { untilMs: Infinity, persistedAtMs: -Infini
 
 export class StorageTiers {
   readonly quotas: DirectoryQuotas;
+  readonly shares: ShareOrder;
+  readonly pins: Pins;
   readonly #entries = new Map<BlockId, BlockEntry>();
   /** Blocks that nobody uses, next to be evicted first. */
   readonly #idle: ExtrasFirst;
@@ -80,16 +82,22 @@ export class StorageTiers {
    */
   readonly #parked = new Set<BlockEntry>();
   readonly #protected = new Set<BlockEntry>();
-  readonly pins = new Pins(() => reservableBytesOf(this.quotas.usageOf().capacityBytes));
   #neededBytes = 0;
 
   constructor(
     directories: readonly DirectorySpec[],
-    order: EvictionOrder = new LruOrder(),
+    orderOf: OrderFactory = () => new LruOrder(),
     nowMs = () => 0,
   ) {
     this.quotas = new DirectoryQuotas(directories);
-    this.#idle = new ExtrasFirst(order);
+    this.shares = new ShareOrder(orderOf, () => ({
+      capacityBytes: this.quotas.usageOf().capacityBytes,
+      neededBytes: this.#neededBytes,
+      blockCount: this.#entries.size,
+      nowMs: nowMs(),
+    }));
+    this.pins = new Pins(this.shares);
+    this.#idle = new ExtrasFirst(this.shares);
     this.#nowMs = nowMs;
   }
 
@@ -98,18 +106,9 @@ export class StorageTiers {
     return this.#neededBytes;
   }
 
-  /** The capacity without the blocks that were found to be pinned by users. */
-  get evictableCapacityBytes(): number {
-    return this.quotas.usageOf().capacityBytes - this.pins.heldBytes;
-  }
-
   /** Whether a search of all blocks may find more than one of the cold blocks. */
   get hasHotSet(): boolean {
     return this.#idle.hasHotSet;
-  }
-
-  get nowMs(): number {
-    return this.#nowMs();
   }
 
   get blockCount(): number {
@@ -282,8 +281,8 @@ export class StorageTiers {
     if (questions.length > 0)
       return { kind: "asking", blocks: this.undecided(times, QUESTIONS_MIN, directory) };
     for (const victim of victims) {
-      this.#unlist(victim);
       this.#idle.noteEvicted(victim);
+      this.#unlist(victim);
     }
     const freed = victims.reduce((sum, victim) => sum + victim.lengthBytes, 0);
     this.quotas.release(directory, freed);
@@ -303,7 +302,23 @@ export class StorageTiers {
     const isIdle = entry.isListed && entry.users === 0 && !this.#parked.has(entry);
     this.#idle.delete(entry);
     entry.isExtra = isExtra;
+    this.shares.recount(entry);
     if (isIdle) this.#idle.add(entry);
+  }
+
+  /** @param directoryId the directory whose share has the block; null for none */
+  setShare(entry: BlockEntry, directoryId: InodeId | null): void {
+    const pool = this.shares.poolOf(directoryId);
+    if (!entry.isListed || this.shares.isAssigned(entry, pool)) return;
+    this.#idle.delete(entry);
+    this.#parked.delete(entry);
+    this.pins.release(entry);
+    this.shares.assign(entry, pool);
+    if (entry.users === 0) this.#idle.add(entry);
+  }
+
+  setAllowances(allowances: readonly Allowance[]): void {
+    for (const entry of this.shares.setAllowances(allowances)) this.setShare(entry, null);
   }
 
   isPinned(entry: BlockEntry): boolean {
@@ -462,6 +477,7 @@ export class StorageTiers {
     invariant(!this.#entries.has(entry.id), "a block is listed once");
     this.#entries.set(entry.id, entry);
     entry.noteUsed(this.#nowMs());
+    this.shares.admit(entry);
     this.#idle.add(entry);
     if (entry.protection !== null) this.#protected.add(entry);
     return entry;
@@ -475,6 +491,7 @@ export class StorageTiers {
     this.#hot.delete(entry);
     this.#parked.delete(entry);
     this.pins.release(entry);
+    this.shares.assign(entry, null);
     this.#protected.delete(entry);
   }
 
@@ -496,6 +513,7 @@ export class StorageTiers {
     invariant(entry.users >= 0, "a block is left as often as it was used");
     if (entry.users > 0) return false;
     entry.noteUsed(this.#nowMs());
+    this.shares.recount(entry);
     if (entry.isListed) this.#idle.add(entry);
     if (entry.uses >= HOT_USES) this.setHot(entry, true);
     return !entry.isListed;

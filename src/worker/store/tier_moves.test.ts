@@ -249,7 +249,7 @@ test("after any steps and moves the quotas hold and balance, and no needed block
       (quotas, isLrfu, steps) => {
         const specs = quotas.flatMap((of, level) => of.map((bytes) => directory(level, bytes)));
         const order = isLrfu ? new LrfuOrder({ step: 0.25, attenuation: 2 }) : new LruOrder();
-        const tiers = new StorageTiers(specs, order);
+        const tiers = new StorageTiers(specs, () => order);
         const moves = new TierMoves(tiers, POLICY);
         const listed = new Map<BlockId, BlockEntry>();
         let pinned: readonly number[] = [];

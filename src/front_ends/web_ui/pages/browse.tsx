@@ -275,12 +275,12 @@ function QuotaFacts({ quotas }: { readonly quotas: readonly QuotaShape[] }) {
     limit === null ? used : `${used} of ${limit}`;
   return (
     <Facts
-      pairs={quotas.map(({ path, bytes, bytesMax, files, filesMax }) => [
+      pairs={quotas.map(({ path, bytes, bytesMax, files, filesMax, cacheBytes }) => [
         `Quota of ${path}`,
         `${of(size(bytes), bytesMax === null ? null : size(bytesMax))}; ${of(
           count(files),
           filesMax === null ? null : count(filesMax),
-        )} files and directories`,
+        )} files and directories${cacheBytes === undefined ? "" : `; ${size(cacheBytes)} of the cache`}`,
       ])}
     />
   );

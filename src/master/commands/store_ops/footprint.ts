@@ -150,6 +150,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "restrictModes":
     case "noteTime":
     case "setAcl":
+    case "setCacheShare":
     case "setFolderQuota":
     case "setLock":
     case "setMedia":

@@ -54,7 +54,7 @@ test("a load may take all of the cache that is not pinned", async () => {
   await master.room.checkLoad(root, at("/b"));
   await assert.rejects(
     master.room.checkLoad(root, at("/c")),
-    /A load of \/c does not fit .*needs 401B, and the cache has 800B, of which 400B are pinned/,
+    /A load of \/c does not fit .*needs 401B, and there are 800B, of which 400B are pinned/,
   );
 });
 
@@ -63,5 +63,5 @@ test("without workers, nothing is refused", async () => {
   master.workers.length = 0;
   await set("/", { isPinned: true });
   await master.room.checkLoad(root, at("/"));
-  assert.equal(await master.room.pinUse(), null);
+  assert.equal(await master.room.use(), null);
 });

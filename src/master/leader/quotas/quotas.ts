@@ -6,7 +6,8 @@
 import type { Path } from "../../../base/common/path.ts";
 import { SingleFlight } from "../../../base/world/concurrency.ts";
 import type { Call, Principal } from "../../model/api.ts";
-import type { CommandOf } from "../../model/command.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
+import { minimumRules } from "../../model/command_rules.ts";
 import type { Inode } from "../../model/inode.ts";
 import { checkTraversal, mayTraverse } from "../../model/permissions.ts";
 import { folderQuota, folderQuotas, type Quota, userQuota, userQuotas } from "../../model/quota.ts";
@@ -35,6 +36,11 @@ export type QuotaList = {
   readonly isCounted: boolean;
 };
 
+type Limits = Pick<CommandOf<"setUserQuota">, "bytes" | "files"> & {
+  /** A folder's share of the cache. Null removes it; left out, it stays. */
+  readonly cacheBytes?: number | null;
+};
+
 type Parts = Pick<LeaderParts, "journal" | "state" | "proposer">;
 
 export class Quotas {
@@ -49,16 +55,8 @@ export class Quotas {
   }
 
   /** @throws RockpoolError PERMISSION_DENIED for others than administrators; NOT_FOUND */
-  async set(
-    call: Call,
-    owner: QuotaOwner,
-    limits: Pick<CommandOf<"setUserQuota">, "bytes" | "files">,
-  ): Promise<void> {
-    const command =
-      owner.kind === "folder"
-        ? ({ kind: "setFolderQuota", path: owner.path, ...limits } as const)
-        : ({ kind: "setUserQuota", user: owner.user, ...limits } as const);
-    await this.#parts.proposer.change(call, command, () => {});
+  async set(call: Call, owner: QuotaOwner, limits: Limits): Promise<void> {
+    await this.#parts.proposer.change(call, this.#commandFor(owner, limits), () => {});
     const counting = this.#count();
     for (let at = 0; at < WAITED_FOR && this.#counting.pending() !== null; at += COUNTED_AT_ONCE)
       await Promise.race([counting, this.#parts.journal.readBarrier()]);
@@ -94,6 +92,17 @@ export class Quotas {
       ? userQuotas(view.rows, null, LISTED_MAX).map(({ user }) => user)
       : [principal.user];
     return this.#list([...found, ...users.flatMap((user) => this.#ofUser(user))]);
+  }
+
+  #commandFor(owner: QuotaOwner, { cacheBytes, ...limits }: Limits): Command {
+    if (owner.kind === "user") return { kind: "setUserQuota", user: owner.user, ...limits };
+    const { path } = owner;
+    const plain = { kind: "setFolderQuota", path, ...limits } as const;
+    if (cacheBytes === undefined) return plain;
+    const command = { kind: "setCacheShare", path, ...limits, cacheBytes } as const;
+    // Until all masters know shares, there is none to remove.
+    const isKnown = this.#parts.state.view.rules() >= minimumRules(command);
+    return isKnown || cacheBytes !== null ? command : plain;
   }
 
   #maySee(principal: Principal, { id }: Inode): boolean {

@@ -426,7 +426,7 @@ test("a job whose files do not fit into the cache is refused, and loads nothing"
   const { master, jobs, orders } = setUp();
   master.workers.push(workerOf("w1", 8));
   for (const name of ["d/a", "d/b"]) master.put(name, "12345");
-  await assert.rejects(jobs.submit(root, wish("/d")), /needs 10B, and the cache has 8B/);
+  await assert.rejects(jobs.submit(root, wish("/d")), /needs 10B, and there are 8B/);
   assert.deepEqual(orders, []);
   assert.notEqual(await jobs.submit(root, wish("/d/a")), null);
 });

@@ -1,5 +1,6 @@
 /**
- * `fs quota`: limits for the bytes, files and directories of folders and users.
+ * `fs quota`: limits for the bytes, files and directories of folders and users, and shares of the
+ * cache.
  * @module
  */
 
@@ -19,7 +20,7 @@ type Facts = KnownQuotas["quotas"][number];
 /** @returns null for "none"; undefined when the option is missing */
 function limitOf(
   given: ParsedArguments,
-  name: "bytes" | "files",
+  name: "bytes" | "files" | "cache",
   parse: (text: string) => number | null,
 ): number | null | undefined {
   const text = given.value(name);
@@ -27,7 +28,7 @@ function limitOf(
   const limit = parse(text);
   if (limit !== null && limit >= 0) return limit;
   throw new UsageError(
-    `--${name} takes ${name === "bytes" ? "a size such as 10GB" : "a whole number"} or none, not ${text}`,
+    `--${name} takes ${name === "files" ? "a whole number" : "a size such as 10GB"} or none, not ${text}`,
   );
 }
 
@@ -55,12 +56,14 @@ async function targetOf(
 async function set(session: Session, given: ParsedArguments): Promise<void> {
   const bytesMax = limitOf(given, "bytes", parseSizeBytes);
   const filesMax = limitOf(given, "files", parseCount);
-  if (bytesMax === undefined && filesMax === undefined)
-    throw new UsageError("quota set needs --bytes, --files or both");
+  const cacheBytes = limitOf(given, "cache", parseSizeBytes);
+  if (bytesMax === undefined && filesMax === undefined && cacheBytes === undefined)
+    throw new UsageError("quota set needs --bytes, --files or --cache");
   const { files, target } = await targetOf(session, given);
   const limits = {
     ...(bytesMax === undefined ? {} : { bytesMax }),
     ...(filesMax === undefined ? {} : { filesMax }),
+    ...(cacheBytes === undefined ? {} : { cacheBytes }),
   };
   await files.quotas.set(target, limits, { signal: session.console.signal });
   const { quotas, isCounted } = await files.quotas.all({ signal: session.console.signal });
@@ -73,32 +76,53 @@ async function set(session: Session, given: ParsedArguments): Promise<void> {
 async function clear(session: Session, given: ParsedArguments): Promise<void> {
   const { files, target, name } = await targetOf(session, given);
   const options = { signal: session.console.signal };
-  await files.quotas.set(target, { bytesMax: null, filesMax: null }, options);
+  await files.quotas.set(target, { bytesMax: null, filesMax: null, cacheBytes: null }, options);
   await say(session.console, `${visibleInRow(name)} has no quota`);
 }
 
 function textOf({ quotas, isCounted }: KnownQuotas): readonly string[] {
   if (quotas.length === 0) return ["No quota applies"];
+  const hasShares = quotas.some(({ cacheBytes }) => cacheBytes !== undefined);
+  const sizeOf = (bytes: number | undefined) => (bytes === undefined ? "-" : formatSize(bytes));
   const rows = quotas.map((one) => [
     formatSize(one.bytes),
-    one.bytesMax === undefined ? "-" : formatSize(one.bytesMax),
+    sizeOf(one.bytesMax),
     `${one.files + one.directories}`,
     one.filesMax === undefined ? "-" : `${one.filesMax}`,
+    ...(hasShares ? [sizeOf(one.cachedBytes), sizeOf(one.cacheBytes)] : []),
     visibleInRow(one.path ?? `user ${one.user}`),
   ]);
-  const table = [["Bytes", "Limit", "Files", "Limit", "Of"], ...rows];
-  const lines = aligned(table, (column) => column === 4);
+  const heads = [
+    "Bytes",
+    "Limit",
+    "Files",
+    "Limit",
+    ...(hasShares ? ["Cached", "Share"] : []),
+    "Of",
+  ];
+  const lines = aligned([heads, ...rows], (column) => column === heads.length - 1);
   return isCounted
     ? lines
     : [...lines, "The masters still count what is there: these numbers will grow"];
 }
 
 function jsonOf({ quotas, isCounted }: KnownQuotas) {
-  const one = ({ path, user, bytesMax, filesMax, bytes, files, directories }: Facts) => ({
+  const one = ({
+    path,
+    user,
+    bytesMax,
+    filesMax,
+    bytes,
+    files,
+    directories,
+    cacheBytes,
+    cachedBytes,
+  }: Facts) => ({
     ...(path === undefined ? {} : { path }),
     ...(user === undefined ? {} : { user }),
     ...(bytesMax === undefined ? {} : { bytesMax }),
     ...(filesMax === undefined ? {} : { filesMax }),
+    ...(cacheBytes === undefined ? {} : { cacheBytes, cachedBytes: cachedBytes ?? 0 }),
     ...{ bytes, files, directories, isCounted },
   });
   return quotas.map(one);
@@ -129,26 +153,30 @@ async function show(session: Session, given: ParsedArguments): Promise<void> {
 
 const quota: Command = {
   usage:
-    "set <path>|--user NAME [--bytes 10GB|none] [--files N|none] | show [<path>|--user NAME] | clear <path>|--user NAME",
-  summary: "Limits the bytes, and the files and directories, below a folder or of a user.",
+    "set <path>|--user NAME [--bytes 10GB|none] [--files N|none] [--cache 2TB|none] | show [<path>|--user NAME] | clear <path>|--user NAME",
+  summary:
+    "Limits the bytes, and the files and directories, below a folder or of a user, and gives a folder a share of the cache.",
   flags: [
     { names: ["user"], value: "NAME", help: "the quota of this user, not of a folder" },
     { names: ["bytes"], value: "SIZE", help: "the limit for the lengths of all files (set)" },
     { names: ["files"], value: "N", help: "the limit for files and directories together (set)" },
+    { names: ["cache"], value: "SIZE", help: "the folder's share of all workers' caches (set)" },
     FORMAT,
   ],
   manual: {
     description: [
       "Administrators set quotas; all users see those that bind them. Each folder above a file may have one, and its owner. A limit may be lower than what is there: then nothing can be added.",
       "Files count with their length, once for all copies.",
+      "Others cannot displace the cached files of a folder up to its share. Beyond it, the folder borrows free space, and is evicted first. Its pins and loads must fit into the share.",
     ],
     examples: [
       ["fs quota set /data --bytes 10TB --files 5000000", "limits what may be below a folder"],
+      ["fs quota set /team-a --cache 2TB", "keeps that much of the folder cached"],
       ["fs quota set --user ann --bytes 500GB", "limits what a user may own"],
       ["fs quota set /data --files none", "removes one of the limits"],
       ["fs quota show /data/x", "shows the quotas that bind changes there, and what is used"],
       ["fs quota show --format json", "prints all quotas for programs"],
-      ["fs quota clear /data", "removes both limits"],
+      ["fs quota clear /data", "removes the limits and the share"],
     ],
     seeAlso: ["fs count", "fs du"],
   },

@@ -22,6 +22,8 @@ export class TestCache {
   nowMs = 0;
   /** The leader's answer about a written block. */
   stateOf: (number: number) => FileState = () => "unpinned";
+  /** Called after each new block. */
+  afterAdd: () => unknown = () => {};
   readonly tiers: StorageTiers;
   readonly space: SpaceAllocator;
   readonly #reservations: Reservations;
@@ -37,8 +39,7 @@ export class TestCache {
       soon: (callback) => void setImmediate(callback),
     };
     const directories = [{ level: 0, mediumType: "MEM", quotaBytes: blockCount }];
-    const order = new LirsOrder(() => tiers);
-    const tiers: StorageTiers = new StorageTiers(directories, order, clock.monotonicMs);
+    const tiers = new StorageTiers(directories, (cache) => new LirsOrder(cache), clock.monotonicMs);
     const ask = async (ids: readonly BlockId[]) =>
       ids.map((id) => this.stateOf(Number(containerIdOf(id))));
     this.tiers = tiers;
@@ -93,6 +94,8 @@ export class TestCache {
     const reservation = await this.#reservations
       .open(idOf(number), { reserveBytes: 1, isPinned: false, ...options })
       .catch(ignoring("RESOURCE_EXHAUSTED"));
-    return reservation && this.#reservations.commit(reservation, 1);
+    const entry = reservation && this.#reservations.commit(reservation, 1);
+    await this.afterAdd();
+    return entry;
   }
 }

@@ -16,8 +16,8 @@ import type { BlockEntry } from "../block_entry.ts";
 export const ABANDONED_MS = 25 * 60 * 60_000;
 
 /**
- * The blocks that a new one may displace. "spare": those of `ExtrasFirst.spare`. "cold": all but
- * the hot set.
+ * The blocks that a new one may displace. "spare": those of `ExtrasFirst.spare`. "all": those that
+ * no share keeps. "cold": the same without the hot set.
  */
 export type Reach = "spare" | "cold" | "all";
 
@@ -31,6 +31,8 @@ export interface EvictionOrder {
   readonly hasHotSet?: boolean;
   /** If the order knows a hot set: the other blocks, next to be evicted first. */
   cold?(): Iterable<BlockEntry>;
+  /** If the order keeps shares: the other blocks, next to be evicted first. */
+  unreserved?(): Iterable<BlockEntry>;
   /** Blocks, next to be evicted first. The caller may delete the block that it was just given. */
   [Symbol.iterator](): Iterator<BlockEntry>;
 }

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { blockIdOf } from "../../../base/common/ids.ts";
 import { StorageTiers } from "../storage_tiers.ts";
 import { ABANDONED_MS, LrfuOrder, LruOrder } from "./eviction_order.ts";
-import { LirsOrder } from "./lirs_order.ts";
+import { type CacheState, LirsOrder } from "./lirs_order.ts";
 
 const ORDERS = {
-  LIRS: (size: () => StorageTiers) => new LirsOrder(size),
+  LIRS: (cache: () => CacheState) => new LirsOrder(cache),
   LRU: () => new LruOrder(),
   LRFU: () => new LrfuOrder({ step: 0.25, attenuation: 2 }),
 };
@@ -15,8 +15,7 @@ for (const [name, orderOf] of Object.entries(ORDERS))
   test(`with ${name}, extra replicas get only spare space, and give it back first`, () => {
     let nowMs = 0;
     const directories = [{ level: 0, mediumType: "MEM", quotaBytes: 4 }];
-    const order = orderOf(() => tiers);
-    const tiers: StorageTiers = new StorageTiers(directories, order, () => nowMs);
+    const tiers = new StorageTiers(directories, orderOf, () => nowMs);
     /** Capital letters are extra replicas. @returns the blocks in the cache afterwards */
     const add = (letters: string) => {
       for (const letter of letters) {

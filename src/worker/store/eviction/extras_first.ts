@@ -46,14 +46,11 @@ export class ExtrasFirst implements EvictionOrder {
     return this.#others.hasHotSet === true;
   }
 
-  *cold(): Iterable<BlockEntry> {
+  *within(reach: Reach, nowMs: number): Iterable<BlockEntry> {
+    if (reach === "spare") return yield* this.spare(nowMs);
     yield* this.#extras;
-    yield* this.#others.cold?.() ?? this.#others;
-  }
-
-  within(reach: Reach, nowMs: number): Iterable<BlockEntry> {
-    if (reach === "spare") return this.spare(nowMs);
-    return reach === "cold" ? this.cold() : this;
+    const others = this.#others;
+    yield* (reach === "cold" ? others.cold?.() : others.unreserved?.()) ?? others;
   }
 
   /** The blocks that an extra replica may displace, in that order. */

@@ -12,9 +12,9 @@ const blocks = (first: number, count: number) => Array.from({ length: count }, (
 /** @returns a function that reads blocks, each in four pieces, and gives the share of hits */
 function cache() {
   const quotaBytes = CACHE_BLOCKS * BLOCK_BYTES;
-  const tiers: StorageTiers = new StorageTiers(
+  const tiers = new StorageTiers(
     [{ level: 0, mediumType: "MEM", quotaBytes }],
-    new LirsOrder(() => tiers),
+    (cache) => new LirsOrder(cache),
   );
   return (numbers: readonly number[], isLoad = false) => {
     const standing = { isOnProbation: !isLoad, isProven: isLoad };

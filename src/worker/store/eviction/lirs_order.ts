@@ -139,14 +139,15 @@ export class LirsOrder implements EvictionOrder {
 
 /** Last uses of evicted blocks. A direct-mapped table, in which a collision forgets the older. */
 class History {
-  #hashes = new Uint32Array(HISTORY_SLOTS_MIN);
-  #times = new Float64Array(HISTORY_SLOTS_MIN);
+  #hashes = new Uint32Array(0);
+  #times = new Float64Array(0);
 
   /** Forgets everything if it grows. */
   growTo(blockCount: number): void {
-    if (blockCount <= this.#times.length) return;
-    this.#hashes = new Uint32Array(2 * blockCount);
-    this.#times = new Float64Array(2 * blockCount);
+    if (blockCount < this.#times.length) return;
+    const slotCount = Math.max(HISTORY_SLOTS_MIN, 2 * blockCount);
+    this.#hashes = new Uint32Array(slotCount);
+    this.#times = new Float64Array(slotCount);
   }
 
   set(id: BlockId, usedAt: number): void {
@@ -157,6 +158,7 @@ class History {
 
   /** 0 for an unknown block. */
   get(id: BlockId): number {
+    if (this.#times.length === 0) return 0;
     const hash = hashOf(id);
     const slot = hash % this.#times.length;
     return this.#hashes[slot] === hash ? (this.#times[slot] ?? 0) : 0;

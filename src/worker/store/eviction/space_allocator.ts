@@ -480,6 +480,7 @@ function noSpace(
 ): RockpoolError {
   const { usedBytes, capacityBytes } = tiers.quotas.usageOf();
   const usage = tiers.usage(search.nowMs);
+  const sharedBytes = Math.round(tiers.shares.keptBytes);
   const causes = [
     `${usage.neededBytes} bytes are held by files that are not persisted`,
     ...(usage.undecidedBytes === 0
@@ -488,6 +489,7 @@ function noSpace(
           `${usage.undecidedBytes} bytes by files that ${search.isAnswered ? "were not looked at" : "no master could be asked about"}`,
         ]),
     ...(usage.pinnedBytes === 0 ? [] : [`${usage.pinnedBytes} bytes by pinned files`]),
+    ...(sharedBytes === 0 ? [] : [`${sharedBytes} bytes by directories' shares of the cache`]),
     ...(usage.usedBytes === 0 ? [] : [`${usage.usedBytes} bytes are being read`]),
     ...(request.among === undefined ? [] : ["only disks take new blocks, since they are synced"]),
     ...(search.outlook === "yield"
