@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -16,7 +16,7 @@ function setUp() {
   const plain = new LocalUnderFileSystem(root);
   const meters = new StoreMeters({ monotonicMs: () => time.nowMs }, () => plain);
   const read = (name: string) => meters.metrics().find((metric) => metric.name === name);
-  return { time, store: meters.open(root, null), read };
+  return { time, meters, store: meters.open(root, null), read };
 }
 
 test("a stream is one request, and a missing file is no error", async () => {
@@ -30,6 +30,32 @@ test("a stream is one request, and a missing file is no error", async () => {
   await assert.rejects(store.open(join(root, "none")), { status: "NOT_FOUND" });
   assert.equal(read("StoreErrors")?.value, 0);
   assert.equal(store.capabilities.objects, undefined);
+});
+
+test("requests count by kind for the nearest directory that the leader has named", async () => {
+  const { meters, store } = setUp();
+  const [a, inner] = [join(root, "a"), join(root, "a/inner")];
+  mkdirSync(inner, { recursive: true });
+  writeFileSync(join(a, "file"), "abcdef");
+  const trees = [a, inner].map((path, at) => ({ directoryId: BigInt(at), store: root, path }));
+  meters.costs.setTrees(trees);
+  const reader = await store.open(join(a, "file"));
+  for (const position of [0, 2, 4]) await reader.read(new Uint8Array(2), position);
+  await reader.close();
+  await store.remove(join(a, "file"), false);
+  await store.list(inner);
+  await store.status(join(root, "another"));
+  const counted = () =>
+    meters.costs.metrics().map(({ tags, value }) => `${[...tags.values()].join(" ")} ${value}`);
+  assert.deepEqual(counted(), [
+    "0 lookups 1",
+    "0 reads 1",
+    "0 storeBytes 6",
+    "0 changes 1",
+    "1 listings 1",
+  ]);
+  meters.costs.setTrees(trees.slice(1));
+  assert.deepEqual(counted(), ["1 listings 1"]);
 });
 
 test("a look-up without an answer is an error while it lasts", async () => {

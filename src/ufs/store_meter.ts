@@ -5,13 +5,15 @@
  * refused for its arguments, says nothing about the health of the store, and is not counted. A
  * denied one may concern one object or all of them, as with revoked keys, so a probe decides.
  *
- * `StoreSentRequests` counts the HTTP requests below those calls, which a bucket bills.
+ * `StoreSentRequests` counts the HTTP requests below those calls, which a bucket bills. Calls are
+ * also counted by kind for the directories with a quota, whether they succeed or not.
  * @module
  */
 
 import { posix } from "node:path";
 import { BoundedMap } from "../base/common/bounded_map.ts";
 import { decorated } from "../base/common/decorated.ts";
+import type { StoreCost } from "../base/common/directory_costs.ts";
 import {
   isRockpoolError,
   messageOf,
@@ -22,6 +24,7 @@ import type { StagingWriter } from "../base/common/staging.ts";
 import type { Clock } from "../base/world/ports.ts";
 import { MetricType } from "../network/proto/gen/common.ts";
 import { isFinal } from "./store_error.ts";
+import { TreeCosts } from "./tree_costs.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
 import type {
   Headers,
@@ -55,13 +58,16 @@ const BULK: Measure = { isRequest: true, isTimed: false };
 const NEXT_READ: Measure = { isRequest: false, isTimed: true };
 const WRITE: Measure = { isRequest: false, isTimed: false };
 
-const BULK_METHODS: readonly (keyof UnderFileSystem)[] = [
-  "createDirectory",
-  "rename",
-  "remove",
-  "removeKnown",
-  "findUnknown",
-];
+/** Each takes its path first. */
+const BULK_METHODS = {
+  createDirectory: "changes",
+  rename: "changes",
+  remove: "changes",
+  removeKnown: "changes",
+  findUnknown: "listings",
+} as const satisfies Partial<Record<keyof UnderFileSystem, StoreCost>>;
+
+type Charge = (path: string, cost: StoreCost, amount?: number) => void;
 
 function isStoreFailure(error: unknown): boolean {
   return !isFinal(error) && !OF_THE_CALLER.some((status) => isRockpoolError(error, status));
@@ -84,8 +90,17 @@ class StoreMeter {
   probe: (() => Promise<void>) | null = null;
   #probeDueMs = 0;
 
-  constructor(clock: Pick<Clock, "monotonicMs">) {
+  readonly charge: Charge;
+
+  constructor(clock: Pick<Clock, "monotonicMs">, charge: Charge) {
     this.#clock = clock;
+    this.charge = charge;
+  }
+
+  /** Charges a call to the directory of its path, and measures it. */
+  request<T>(path: string, cost: StoreCost, call: Promise<T>, measure: Measure): Promise<T> {
+    this.charge(path, cost);
+    return this.measure(call, measure);
   }
 
   /** @returns `call` itself */
@@ -111,9 +126,15 @@ class StoreMeter {
     return call;
   }
 
-  async measureListing<T>(call: Promise<T>, entryCountOf: (result: T) => number): Promise<T> {
-    const result = await this.measure(call, BULK);
-    this.#counts.StoreListedPages += Math.max(1, Math.ceil(entryCountOf(result) / PAGE_ENTRIES));
+  async measureListing<T>(
+    path: string,
+    call: Promise<T>,
+    entryCountOf: (result: T) => number,
+  ): Promise<T> {
+    const result = await this.request(path, "listings", call, BULK);
+    const pageCount = Math.max(1, Math.ceil(entryCountOf(result) / PAGE_ENTRIES));
+    this.#counts.StoreListedPages += pageCount;
+    this.charge(path, "listings", pageCount - 1);
     return result;
   }
 
@@ -149,13 +170,16 @@ class StoreMeter {
   }
 }
 
-function meteredReader(reader: UfsReader, meter: StoreMeter): UfsReader {
+function meteredReader(path: string, reader: UfsReader, meter: StoreMeter): UfsReader {
   let nextBytes = -1;
   return decorated(reader, {
-    read(into, positionBytes, ...rest) {
+    async read(into, positionBytes, ...rest) {
       const measure = positionBytes === nextBytes ? NEXT_READ : LOOKUP;
       nextBytes = positionBytes + into.length;
-      return meter.measure(reader.read(into, positionBytes, ...rest), measure);
+      if (measure === LOOKUP) meter.charge(path, "reads");
+      const bytes = await meter.measure(reader.read(into, positionBytes, ...rest), measure);
+      meter.charge(path, "storeBytes", bytes);
+      return bytes;
     },
   });
 }
@@ -182,7 +206,7 @@ function meteredPaging(paging: Paging, meter: StoreMeter): Paging {
         count += children.length;
         return take(children, ...rest);
       };
-      return meter.measureListing(paging.listInPieces(path, counting), () => count);
+      return meter.measureListing(path, paging.listInPieces(path, counting), () => count);
     },
   };
 }
@@ -191,28 +215,33 @@ function meteredObjects(objects: Objects, meter: StoreMeter): Objects {
   const sizeOf = (tree: UfsTree) =>
     [...tree.values()].reduce((sum, children) => sum + (children?.length ?? 0), 0);
   return decorated(objects, {
-    listTree: (...args) => meter.measureListing(objects.listTree(...args), sizeOf),
+    listTree: (place) => meter.measureListing(place.top, objects.listTree(place), sizeOf),
     isListedAs: (path, pages) =>
-      meter.measureListing(objects.isListedAs(path, pages), () => pages.length * PAGE_ENTRIES),
-    hasKeysBelow: (path) => meter.measure(objects.hasKeysBelow(path), LOOKUP),
+      meter.measureListing(
+        path,
+        objects.isListedAs(path, pages),
+        () => pages.length * PAGE_ENTRIES,
+      ),
+    hasKeysBelow: (path) => meter.request(path, "listings", objects.hasKeysBelow(path), LOOKUP),
     stage: (...args) => meteredStaging(objects.stage(...args), meter),
-    publish: (...args) => meter.measure(objects.publish(...args), BULK),
-    openVersion: async (...args) => meteredReader(await objects.openVersion(...args), meter),
+    publish: (...args) => meter.request(args[1], "writes", objects.publish(...args), BULK),
+    openVersion: async (...args) =>
+      meteredReader(args[0], await objects.openVersion(...args), meter),
   });
 }
 
 function meteredHeaders(headers: Headers, meter: StoreMeter): Headers {
   return decorated(headers, {
-    fetch: (...args) => meter.measure(headers.fetch(...args), LOOKUP),
-    setTags: (...args) => meter.measure(headers.setTags(...args), BULK),
+    fetch: (...args) => meter.request(args[0].path, "lookups", headers.fetch(...args), LOOKUP),
+    setTags: (...args) => meter.request(args[0].path, "changes", headers.setTags(...args), BULK),
   });
 }
 
 function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
   const bulk =
-    (name: string) =>
-    (...args: readonly unknown[]) =>
-      meter.measure(Reflect.get(store, name).apply(store, args), BULK);
+    (name: string, cost: StoreCost) =>
+    (...args: readonly [string, ...unknown[]]) =>
+      meter.request(args[0], cost, Reflect.get(store, name).apply(store, args), BULK);
   const { paging, objects, headers } = store.capabilities;
   return decorated<UnderFileSystem>(store, {
     capabilities: {
@@ -221,17 +250,26 @@ function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSyste
       ...(objects && { objects: meteredObjects(objects, meter) }),
       ...(headers && { headers: meteredHeaders(headers, meter) }),
     },
-    ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
-    list: (...args) => meter.measureListing(store.list(...args), (all) => all?.length ?? 0),
-    status: (...args) => meter.measure(store.status(...args), LOOKUP),
-    open: async (...args) => meteredReader(await meter.measure(store.open(...args), LOOKUP), meter),
+    ...Object.fromEntries(
+      Object.entries(BULK_METHODS).map(([name, cost]) => [name, bulk(name, cost)]),
+    ),
+    list: (...args) =>
+      meter.measureListing(args[0], store.list(...args), (all) => all?.length ?? 0),
+    status: (...args) => meter.request(args[0], "lookups", store.status(...args), LOOKUP),
+    open: async (...args) =>
+      meteredReader(
+        args[0],
+        await meter.request(args[0], "lookups", store.open(...args), LOOKUP),
+        meter,
+      ),
     create: async (...args) =>
-      meteredWriter(await meter.measure(store.create(...args), WRITE), meter),
+      meteredWriter(await meter.request(args[0], "writes", store.create(...args), WRITE), meter),
   });
 }
 
 /** The meters of one process, by the URI of each mount. */
 export class StoreMeters {
+  readonly costs = new TreeCosts();
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #open: MountedUfs;
   readonly #sentCountOf: (uri: string) => number | null;
@@ -277,7 +315,7 @@ export class StoreMeters {
 
   /** Counts since the start, as heartbeats carry them. */
   metrics() {
-    return [...this.#meters.entries()].flatMap(([uri, meter]) => {
+    const ofStores = [...this.#meters.entries()].flatMap(([uri, meter]) => {
       const { counts, failure } = meter.read();
       const StoreSentRequests = this.#sentCountOf(uri) ?? counts.StoreRequests;
       return Object.entries({ ...counts, StoreSentRequests }).map(([name, value]) => {
@@ -286,10 +324,12 @@ export class StoreMeters {
         return { name, value, metricType: MetricType.COUNTER, tags };
       });
     });
+    return [...ofStores, ...this.costs.metrics()];
   }
 
   #meterOf(uri: string): StoreMeter {
-    const meter = this.#meters.get(uri) ?? new StoreMeter(this.#clock);
+    const charge: Charge = (...cost) => this.costs.add(uri, ...cost);
+    const meter = this.#meters.get(uri) ?? new StoreMeter(this.#clock, charge);
     this.#meters.set(uri, meter);
     return meter;
   }

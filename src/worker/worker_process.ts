@@ -38,7 +38,12 @@ import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
 import { Leader } from "./masters/leader.ts";
 import { MasterLink, type MasterLinkOptions } from "./masters/master_link.ts";
-import { type MasterAddress, type MasterStatus, MasterSync } from "./masters/master_sync.ts";
+import {
+  type MasterAddress,
+  type MasterStatus,
+  MasterSync,
+  type OnTrees,
+} from "./masters/master_sync.ts";
 import { PlacementId } from "./masters/placement_id.ts";
 import { ServiceState } from "./masters/service_state.ts";
 import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
@@ -143,6 +148,7 @@ export type WorkerDeps = {
   readonly onEvent: (event: WorkerEvent | RpcServerEvent) => void;
   /** Metrics of the under stores, for the masters. */
   readonly storeMetrics?: () => readonly MetricInit[];
+  readonly onTrees?: OnTrees;
   /** Called after each RPC, for metrics. */
   readonly onCallEnd?: (path: string, status: number, tookMs: number) => void;
 };
@@ -438,7 +444,7 @@ async function open(
   const isRelay = alluxioRoutingOf(options) === Routing.COPY;
   sync = syncWith(
     { ...options, metrics, usage, isDecommissioned, placementId, isRelay, condition },
-    { leader, store, home, world, onEvent },
+    { leader, store, home, world, onEvent, onTrees: deps.onTrees },
     address,
   );
   // A registration replaces what the masters know, so it needs the whole list.
@@ -525,6 +531,7 @@ function syncWith(
     readonly home: HomeCluster;
     readonly world: World;
     readonly onEvent: (event: WorkerEvent) => void;
+    readonly onTrees: OnTrees;
   },
   address: WorkerNetAddress,
 ): MasterSync {

@@ -325,6 +325,7 @@ export async function startMaster(
     fileSystem: { ...fileSystem, ...own },
     blocks,
     edits: { watch() {} } as unknown as MasterServicePorts["edits"], // no fake file is edited
+    storeTrees: () => [],
     room: { checkLoad: async () => {}, checkShare: () => {} },
     shares: {
       list: () => [],

@@ -35,6 +35,11 @@ test("a share outlasts a restart, and five times the cache of scans, loads and w
   cluster.kill("master", 1, "SIGKILL");
   await cluster.until("it is down", () => !cluster.isRunning("master", 1));
   await cluster.startProcess("master", 1);
+  await files.writeFile("/lake/a/first", "x");
+  await cluster.until("the worker knows of the share", async () => {
+    return ((await files.quotas.all()).quotas[0]?.cachedBytes ?? 0) > 0;
+  });
+  await files.delete("/lake/a/first");
   for (const path of TEAM_A) await files.readFile(path);
   await cluster.until("the share is in use", async () =>
     /6.00MB +6.00MB +\/lake\/a/.test((await cluster.cli("fs", "quota", "show")).stdout),
@@ -49,4 +54,24 @@ test("a share outlasts a restart, and five times the cache of scans, loads and w
   });
   for (const path of TEAM_A)
     assert.equal((await files.getStatus(path)).blocks[0]?.locations.length, 1, path);
+});
+
+test("top and the metrics give the team's hits, and its bytes and requests of the store", async () => {
+  for (const path of TEAM_A) await files.readFile(path);
+  await files.writeFile("/lake/a/new", "x");
+  const bytes = TEAM_A.length * FILE.length;
+  const costs = async () => (await files.admin.activity({})).costs?.[0];
+  await cluster.until("the worker has reported", async () => {
+    const { hitBytes = 0, writes = 0 } = (await costs()) ?? {};
+    return hitBytes >= bytes && writes > 0;
+  });
+  const { path, id, hitBytes, missBytes, storeBytes, reads } = (await costs()) ?? assert.fail();
+  assert.deepEqual(
+    { path, hitBytes, missBytes, storeBytes, reads },
+    { path: "/lake/a", hitBytes: bytes, missBytes: bytes, storeBytes: bytes, reads: 6 },
+  );
+  assert.match((await cluster.cli("top", "--once")).stdout, /QUOTA +ID +HITS.*\n\/lake\/a +\d+ +6/);
+  const url = `http://localhost:${cluster.node("master", 1).webPort}/metrics/prometheus/`;
+  const series = `^Rockpool_DirectoryStoreBytes{directory="(/lake/a|${id})"} ${bytes}$`;
+  assert.match(await (await fetch(url)).text(), new RegExp(series, "m"));
 });

@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { DirectoryCosts } from "../common/directory_costs.ts";
+
 /** The times do not overlap, so their sum is the time that the operations took. */
 export class Usage {
   operations = 0;
@@ -93,6 +95,8 @@ export type ActivityReport = {
   readonly workers: readonly UsageRow[];
   /** By mount point. */
   readonly stores: readonly { readonly path: string; readonly requests: number }[];
+  /** For all clients, and since the master's start. */
+  readonly costs?: readonly DirectoryCosts[];
   /** Threads that hardly idle at present. */
   readonly saturated?: readonly { readonly worker: string; readonly threads: readonly string[] }[];
   /** The same for mounts and gateways. */

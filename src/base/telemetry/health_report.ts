@@ -86,7 +86,7 @@ export type HistoryPoint = CacheUse & {
 
 export type HealthWithHistory = HealthReport & { readonly history: readonly HistoryPoint[] };
 
-/** The report for callers without a login. Problems keep empty lists, to show that there is more. */
+/** The report for callers without a login. Emptied lists show that there is more. */
 export function withoutNames<R extends HealthReport>(report: R): R {
   const problems = report.problems.map(({ details, paths, ...rest }) => ({
     ...rest,

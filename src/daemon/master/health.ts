@@ -7,8 +7,10 @@
  */
 
 import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { DirectoryCosts } from "../../base/common/directory_costs.ts";
 import { ignoring } from "../../base/common/errors.ts";
 import type { InodeId, WorkerId } from "../../base/common/ids.ts";
+import { isWithin, parsePath } from "../../base/common/path.ts";
 import type { DegradedWorker } from "../../base/common/worker_faults.ts";
 import {
   type ActivityQuery,
@@ -27,9 +29,9 @@ import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
 import { CacheOnlyFiles } from "../../master/health/cache_only_files.ts";
 import { type ClusterCondition, NAMED_MAX, problemsOf } from "../../master/health/problems.ts";
 import { queryUsage, type Viewer } from "../../master/health/usage_query.ts";
-import type { RoomUse } from "../../master/leader/quotas/cache_room.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import { propertiesOf } from "../../master/model/mount_table.ts";
+import type { RoomUse } from "../../master/model/room_use.ts";
 import type { FileUsage } from "../../network/proto/gen/file_usage.ts";
 import type { CallContext } from "../../network/rpc/service.ts";
 import type { MasterParts } from "./parts.ts";
@@ -72,8 +74,9 @@ export class MasterHealth {
     this.#world = world;
     this.#parts = parts;
     this.#startedMs = world.clock.wallMs();
-    this.activity = new Activity(world.clock);
+    this.activity = new Activity(world.clock, (...cost) => this.usage.noteCost(...cost));
     this.usage = new MasterUsage(world, parts);
+    this.usage.followQuotas();
   }
 
   start(): void {
@@ -150,7 +153,17 @@ export class MasterHealth {
       .filter(({ path, requests }) => requests > 0 && viewer.maySee(path));
     const saturated = this.#parts.workerHealth.saturated();
     const saturatedClients = this.usage.saturated.of(viewer.user);
-    return { atMs: this.#world.clock.wallMs(), ...tables, stores, saturated, saturatedClients };
+    const top = parsePath(query.path ?? "/");
+    const costs = this.costs().filter(
+      ({ path }) => viewer.maySee(path) && isWithin(top, parsePath(path)),
+    );
+    const atMs = this.#world.clock.wallMs();
+    return { atMs, ...tables, stores, saturated, saturatedClients, costs };
+  }
+
+  costs(): readonly DirectoryCosts[] {
+    this.#noteOwnRequests();
+    return this.usage.costs();
   }
 
   /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */

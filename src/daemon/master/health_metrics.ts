@@ -7,6 +7,17 @@ import type { DegradedWorker } from "../../base/common/worker_faults.ts";
 import type { Family, Reading } from "../../base/telemetry/metrics.ts";
 import type { MasterHealth } from "./health.ts";
 
+const COST_FAMILIES = [
+  ["hitBytes", "Rockpool.DirectoryHitBytes", "Bytes that clients read from the cache"],
+  ["missBytes", "Rockpool.DirectoryMissBytes", "Bytes for which clients needed the store"],
+  ["storeBytes", "Rockpool.DirectoryStoreBytes", "Bytes fetched from the store"],
+  ["reads", "Rockpool.DirectoryStoreReads", "Ranges read from the store"],
+  ["writes", "Rockpool.DirectoryStoreWrites", "Files written to the store"],
+  ["listings", "Rockpool.DirectoryStoreListings", "Pages listed in the store"],
+  ["lookups", "Rockpool.DirectoryStoreLookups", "Names looked up in the store"],
+  ["changes", "Rockpool.DirectoryStoreChanges", "Renames, deletes and other changes of the store"],
+] as const;
+
 export function healthReadings(health: MasterHealth): readonly Reading[] {
   const gauge = (name: string, help: string, read: () => number): Reading => ({
     name,
@@ -68,7 +79,14 @@ export function healthFamilies(health: MasterHealth): readonly Family[] {
       ),
     ],
   });
+  const byDirectory = ([cost, name, help]: (typeof COST_FAMILIES)[number]): Family => ({
+    ...{ name, help: `${help}, for each directory with a quota` },
+    kind: "counter",
+    label: "directory",
+    read: () => health.costs().map((one) => [arePathsPublic() ? one.path : one.id, one[cost]]),
+  });
   return [
+    ...COST_FAMILIES.map(byDirectory),
     byWorker(
       "Rockpool.WorkerLinkFault",
       "1 for a worker that is much slower than the others",

@@ -107,6 +107,7 @@ function servicePorts(
     quotas: parts.quotas,
     room: namespace.room,
     shares: namespace.shares,
+    storeTrees: () => namespace.shares.directories.storeTrees(),
     isServing: parts.isServing,
     principalOf: ({ user, groups }) => principals.principalOf(user, groups),
     pinnedFileIds: () => pinnedFileIds(state.view),

@@ -4,6 +4,7 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { BoundedMap } from "../../base/common/bounded_map.ts";
+import type { DirectoryCosts } from "../../base/common/directory_costs.ts";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import type { InodeId, WorkerId } from "../../base/common/ids.ts";
 import { parsePath } from "../../base/common/path.ts";
@@ -17,6 +18,7 @@ import {
 import { ClientNames } from "../../base/telemetry/client_names.ts";
 import type { HotDirectory } from "../../base/telemetry/health_report.ts";
 import type { World } from "../../base/world/ports.ts";
+import { CostLedger } from "../../master/health/cost_ledger.ts";
 import { SaturatedClients } from "../../master/health/saturated_clients.ts";
 import { PATH_CHARS_MAX, UsageHistory } from "../../master/health/usage_history.ts";
 import {
@@ -25,6 +27,7 @@ import {
   queryUsage,
   type Viewer,
 } from "../../master/health/usage_query.ts";
+import { setsFolderQuota } from "../../master/leader/quotas/quota_directories.ts";
 import type { Principal } from "../../master/model/api.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { mayFind } from "../../master/model/permissions.ts";
@@ -60,6 +63,7 @@ export class MasterUsage {
   readonly history: UsageHistory;
   readonly saturated: SaturatedClients;
   readonly #parts: MasterParts;
+  readonly #ledger: CostLedger;
   readonly #names = new ClientNames();
   /** By the paths under which they were used. */
   readonly #directoryIds = new BoundedMap<string, InodeId>(DIRECTORIES_MAX);
@@ -69,8 +73,34 @@ export class MasterUsage {
 
   constructor(world: World, parts: MasterParts) {
     this.#parts = parts;
+    parts.state.onCommands((commands) => {
+      if (commands.some(setsFolderQuota)) this.followQuotas();
+    });
     this.saturated = new SaturatedClients(world.clock);
-    this.history = new UsageHistory(world, (id) => readOr(null, () => this.#directoryOf(id)));
+    this.#ledger = new CostLedger(parts.namespace.shares.directories);
+    this.history = new UsageHistory(
+      world,
+      (id) => readOr(null, () => this.#directoryOf(id)),
+      (...row) => readOr(undefined, () => this.#ledger.addReads(...row)),
+    );
+  }
+
+  /** Lets the ledger and this master's requests follow the quotas. */
+  followQuotas(): void {
+    const { storeMeters, namespace } = this.#parts;
+    readOr(undefined, () => {
+      this.#ledger.refresh();
+      storeMeters.costs.setTrees(namespace.shares.directories.storeTrees());
+    });
+  }
+
+  noteCost(tags: ReadonlyMap<string, string>, increase: number): void {
+    readOr(undefined, () => this.#ledger.addRequests(tags, increase));
+  }
+
+  costs(): readonly DirectoryCosts[] {
+    this.history.last(0); // looks up the directories of the latest reads
+    return this.#ledger.list();
   }
 
   noteCall(call: WatchedCall): void {
@@ -102,6 +132,7 @@ export class MasterUsage {
 
   endPeriod(): void {
     this.history.endPeriod();
+    this.followQuotas();
     this.#hottest = null;
     this.#workerNames.clear();
   }

@@ -213,6 +213,7 @@ class WorkerDaemon implements Daemon {
       disk: withModeLimit(this.#disks.disk, configuration),
       ufs: meters.open,
       storeMetrics: () => meters.metrics(),
+      onTrees: (trees) => meters.costs.setTrees(trees),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
       onEvent: (event) => {
         if (event.kind === "noUsableMaster")

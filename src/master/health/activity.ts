@@ -6,6 +6,7 @@
  * @module
  */
 import { BoundedMap } from "../../base/common/bounded_map.ts";
+import { COST_METRIC } from "../../base/common/directory_costs.ts";
 import type { CacheUse, HistoryPoint, StoreHealth } from "../../base/telemetry/health_report.ts";
 import type { World } from "../../base/world/ports.ts";
 import type { Metric } from "../../network/proto/gen/common.ts";
@@ -17,6 +18,8 @@ const SOURCES_MAX = 10_000;
 const STORES_MAX = 1024;
 
 export type Reported = Pick<Metric, "name" | "value" | "tags">;
+
+type OnCost = (tags: Reported["tags"], increase: number) => void;
 
 const CACHE_COUNTERS: ReadonlyMap<string, keyof CacheUse> = new Map([
   ["BytesReadCache", "hitBytes"],
@@ -72,7 +75,10 @@ export class Activity {
   #intervals = [this.#current];
   #history: readonly HistoryPoint[] = [];
 
-  constructor(clock: World["clock"]) {
+  readonly #onCost: OnCost;
+
+  constructor(clock: World["clock"], onCost: OnCost = () => {}) {
+    this.#onCost = onCost;
     this.#clock = clock;
     this.#current.begunMs = clock.monotonicMs();
   }
@@ -85,12 +91,15 @@ export class Activity {
     this.#sources.set(sourceId, source);
     for (const { name = "", value = 0, tags } of metrics) {
       if (!Number.isFinite(value)) continue;
-      const key = `${name} ${tags.get("store")}`;
+      const isCost = name === COST_METRIC;
+      const key = `${name} ${isCost ? [tags.get("directory"), tags.get("cost")] : tags.get("store")}`;
       const before = source.get(key) ?? 0;
       source.set(key, value);
       // A count falls when its process restarts.
       const increase = value < before ? value : value - before;
-      if (increase > 0 && !isBaseline) this.#book(name, tags, increase);
+      if (increase <= 0 || isBaseline) continue;
+      if (isCost) this.#onCost(tags, increase);
+      else this.#book(name, tags, increase);
     }
   }
 

@@ -6,7 +6,7 @@
 import { formatSize } from "../../base/common/units.ts";
 import { type DegradedWorker, openTextOf } from "../../base/common/worker_faults.ts";
 import type { Backlog, Problem, StoreHealth } from "../../base/telemetry/health_report.ts";
-import type { RoomUse } from "../leader/quotas/cache_room.ts";
+import type { RoomUse } from "../model/room_use.ts";
 import type { Held } from "../model/suspension.ts";
 import type { SkewedMaster } from "./cluster_clock.ts";
 

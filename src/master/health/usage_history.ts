@@ -35,9 +35,13 @@ function accounted(directory: string | null): string {
   return stagingAt < 0 ? directory : directory.slice(0, stagingAt) || "/";
 }
 
+/** Gets each row of a file once, with the file's directory. */
+type OnResolved = (directory: string, operation: string, usage: Usage) => void;
+
 export class UsageHistory {
   readonly #world: Pick<World, "clock" | "random">;
   readonly #directoryOf: (fileId: InodeId) => string | null;
+  readonly #onResolved: OnResolved;
   /** Sampled before their directories are looked up, which bounds the lookups. */
   readonly #byFile: UsageTable<InodeId>;
   #current: Period;
@@ -47,7 +51,9 @@ export class UsageHistory {
   constructor(
     world: Pick<World, "clock" | "random">,
     directoryOf: (fileId: InodeId) => string | null,
+    onResolved: OnResolved = () => {},
   ) {
+    this.#onResolved = onResolved;
     this.#world = world;
     this.#directoryOf = directoryOf;
     this.#byFile = new UsageTable(TABLE_SIZE, world.random);
@@ -89,8 +95,11 @@ export class UsageHistory {
   }
 
   #resolveFiles(): void {
-    for (const { client, operation, subject, usage } of this.#byFile.drain())
-      addUsage(this.at(client, operation, this.#directoryOf(subject)), usage);
+    for (const { client, operation, subject, usage } of this.#byFile.drain()) {
+      const directory = this.#directoryOf(subject);
+      addUsage(this.at(client, operation, directory), usage);
+      if (directory !== null) this.#onResolved(directory, operation, usage);
+    }
   }
 
   #mergeAged(): void {

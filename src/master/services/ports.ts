@@ -3,6 +3,7 @@
  * @module
  */
 
+import type { StoreTree } from "../../base/common/directory_costs.ts";
 import { RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
 import type { InodeId, WorkerId } from "../../base/common/ids.ts";
@@ -129,6 +130,7 @@ export type MasterServicePorts = {
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;
   readonly quotas: Pick<Quotas, "set" | "at" | "all">;
   readonly room: Pick<CacheRoom, "checkLoad" | "checkShare">;
+  readonly storeTrees: () => readonly StoreTree[];
   readonly shares: Pick<CacheShares, "list" | "shareOf" | "cachedBytes" | "allowancesFor">;
   /** Whether this master leads and has applied the first entry of its term. */
   readonly isServing: () => boolean;

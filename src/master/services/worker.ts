@@ -143,6 +143,7 @@ export function fileSystemWorkerService(ports: MasterServicePorts): ServiceTable
     pinnedShape.response.encode({
       ...(await ports.pinnedFileIds()),
       ...(ports.shares.list().length > 0 && { hasShares: true }),
+      trees: ports.storeTrees(),
     }),
   );
   return {

@@ -2,6 +2,8 @@
  * The worker's calls to the leading master.
  * @module
  */
+
+import type { StoreTree } from "../../base/common/directory_costs.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId, InodeId } from "../../base/common/ids.ts";
 import {
@@ -22,6 +24,8 @@ export function blockAddressOf(address: WorkerNetAddress | undefined): BlockAddr
   const port = address?.dataPort ?? address?.rpcPort;
   return host === undefined || port === undefined ? [] : [{ host, port }];
 }
+
+type PinAnswer = PinList & { readonly hasShares: boolean; readonly trees: readonly StoreTree[] };
 
 export class Leader implements LeaderPort {
   readonly #calls: LeaderCalls;
@@ -113,17 +117,19 @@ export class Leader implements LeaderPort {
     );
   }
 
-  async pinnedFiles(): Promise<PinList & { readonly hasShares: boolean }> {
+  async pinnedFiles(): Promise<PinAnswer> {
     const {
       pinnedFileIds,
       unpersistedCount = pinnedFileIds.length,
       hasShares = false,
+      trees,
     } = await this.#calls.unary(FileSystemMasterWorkerService.methods.GetPinnedFileIds, {});
     const ids = pinnedFileIds as readonly InodeId[]; // ids that the master gave out are file ids
     return {
       unpersisted: new Set(ids.slice(0, unpersistedCount)),
       byUsers: new Set(ids.slice(unpersistedCount)),
       hasShares,
+      trees,
     };
   }
 

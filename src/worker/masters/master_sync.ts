@@ -8,6 +8,8 @@
  * answers, because the list may be wrong.
  * @module
  */
+
+import type { StoreTree } from "../../base/common/directory_costs.ts";
 import { isRockpoolError } from "../../base/common/errors.ts";
 import type { World } from "../../base/world/ports.ts";
 import { Pauses } from "../../base/world/waiting.ts";
@@ -18,6 +20,9 @@ import type { MasterLink } from "./master_link.ts";
 import { ShareSync } from "./share_sync.ts";
 
 export type MasterAddress = { readonly host: string; readonly port: number };
+
+/** Gets the places in stores whose requests are counted. */
+export type OnTrees = ((trees: readonly StoreTree[]) => void) | undefined;
 
 export type MasterStatus = {
   readonly address: string;
@@ -39,6 +44,7 @@ export class MasterSync {
   readonly #world: World;
   readonly #options: { readonly pinIntervalMs: number; readonly silenceMs: number };
   readonly #onEvent: (event: MasterEvent) => void;
+  readonly #onTrees: OnTrees;
   readonly #pauses: Pauses;
   #isStarted = false;
   #isStopped = false;
@@ -55,7 +61,9 @@ export class MasterSync {
     readonly world: World;
     readonly options: { readonly pinIntervalMs: number; readonly silenceMs: number };
     readonly onEvent: (event: MasterEvent) => void;
+    readonly onTrees: OnTrees;
   }) {
+    this.#onTrees = deps.onTrees;
     this.#linkTo = deps.linkTo;
     this.#startedMs = deps.world.clock.monotonicMs();
     this.#leader = deps.leader;
@@ -153,6 +161,7 @@ export class MasterSync {
         const list = await this.#leader.pinnedFiles();
         this.#store.setPinned(list, askedMs);
         this.#shares.setWanted(list.hasShares);
+        this.#onTrees?.(list.trees);
         this.#ledAtMs = this.#world.clock.monotonicMs();
       } catch (error) {
         // The former list stays in force: keeping too many blocks pinned loses no data.

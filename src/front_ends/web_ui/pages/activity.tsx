@@ -2,6 +2,8 @@
  * Who uses the cluster, and what they wait for. The page's address holds its filters.
  * @module
  */
+
+import { type DirectoryCosts, REQUEST_KINDS } from "../../../base/common/directory_costs.ts";
 import {
   type ActivityQuery,
   type ActivityReport,
@@ -95,6 +97,33 @@ function Controls({ query }: Props) {
   );
 }
 
+function Costs({ costs }: { readonly costs: readonly DirectoryCosts[] }) {
+  const column = (head: string, cell: (row: DirectoryCosts) => string) => ({
+    head,
+    cell,
+    isNumber: true,
+  });
+  return (
+    <Card
+      title="By quota"
+      aside={<span class="quiet">all clients, since this master's start</span>}
+    >
+      <Table<DirectoryCosts>
+        label="Reads and store requests of the directories with a quota"
+        rows={costs}
+        keyOf={({ id }) => id}
+        columns={[
+          { head: "Directory", isLong: true, cell: ({ path }) => <Parts text={path} /> },
+          column("Hits", (row) => bytes(row.hitBytes)),
+          column("Misses", (row) => bytes(row.missBytes)),
+          column("From store", (row) => bytes(row.storeBytes)),
+          ...REQUEST_KINDS.map((kind) => column(`Store ${kind}`, (row) => count(row[kind]))),
+        ]}
+      />
+    </Card>
+  );
+}
+
 function Report({ query, report }: Props & { readonly report: ActivityReport }) {
   const requests = report.stores.map(({ path, requests }) => `${count(requests)} for ${path}`);
   const nameCell = (option: Option | undefined, name: string) =>
@@ -129,6 +158,7 @@ function Report({ query, report }: Props & { readonly report: ActivityReport }) 
           />
         </Card>
       ))}
+      {report.costs !== undefined && report.costs.length > 0 && <Costs costs={report.costs} />}
     </>
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The cluster's problems, and whether the cache helps. The overview names no file, since it needs no
- * login; the Health page does.
+ * The cluster's problems, and whether the cache helps. The overview names no file, since it needs
+ * no login; the Health page does.
  * @module
  */
 import {

@@ -14,6 +14,7 @@ import { formatSize } from "../../../base/common/units.ts";
 import type { Call } from "../../model/api.ts";
 import type { FileInode } from "../../model/inode.ts";
 import { copiesMin } from "../../model/replication_index.ts";
+import type { RoomUse } from "../../model/room_use.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { type CacheShares, type Share, sum } from "./cache_shares.ts";
 import { BytesByShare, heldBytesOf, PinnedBytes } from "./pinned_bytes.ts";
@@ -30,19 +31,6 @@ type Parts = Pick<LeaderParts, "state" | "world" | "pause"> & {
 export type PinChange = {
   readonly isPinned: boolean | null;
   readonly replicationMin: number | null;
-};
-
-/** The pins of one share, or with a null path those of the rest of the cache. */
-export type PinUse = {
-  readonly path: Path | null;
-  readonly pinnedBytes: number;
-  readonly limitBytes: number;
-};
-
-export type RoomUse = {
-  readonly pins: readonly PinUse[];
-  readonly sharesBytes: number;
-  readonly reservableBytes: number;
 };
 
 /** Clients repeat a call that fails with RESOURCE_EXHAUSTED, which would not help. */

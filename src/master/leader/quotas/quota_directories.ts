@@ -2,10 +2,14 @@
  * The directories that have a quota, by their paths. Any master can use it.
  * @module
  */
+
+import { ACCOUNTED_MAX, type StoreTree } from "../../../base/common/directory_costs.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import type { Path } from "../../../base/common/path.ts";
 import type { Clock } from "../../../base/world/ports.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
+import type { Command } from "../../model/command.ts";
 import { openFileOf } from "../../model/lease.ts";
 import { folderQuotas, type Quota } from "../../model/quota.ts";
 
@@ -14,6 +18,9 @@ export type QuotaDirectory = { readonly id: InodeId; readonly path: Path; readon
 const BATCH = 1000;
 /** A renamed or removed directory is noticed after this time. */
 const REUSED_MS = 1000;
+
+export const setsFolderQuota = ({ kind }: Command) =>
+  kind === "setCacheShare" || kind === "setFolderQuota";
 
 export class QuotaDirectories {
   readonly #state: MasterState;
@@ -25,13 +32,34 @@ export class QuotaDirectories {
     this.#state = state;
     this.#clock = clock;
     state.onCommands((commands) => {
-      if (commands.some(({ kind }) => kind === "setCacheShare" || kind === "setFolderQuota"))
-        this.#readAtMs = -Infinity;
+      if (commands.some(setsFolderQuota)) this.#readAtMs = -Infinity;
     });
   }
 
   list(): readonly QuotaDirectory[] {
     return [...this.#known().values()];
+  }
+
+  /** Those whose costs are counted. */
+  accounted(): readonly QuotaDirectory[] {
+    const all = this.list();
+    const withShares = all.filter(({ quota }) => quota.cacheBytes !== undefined);
+    return [...new Set([...withShares, ...all])].slice(0, ACCOUNTED_MAX);
+  }
+
+  /** Where the files of the accounted directories are stored, also in mounts below them. */
+  storeTrees(): readonly StoreTree[] {
+    const accounted = this.accounted();
+    if (accounted.length === 0) return [];
+    const mounts = this.#state.view.mounts();
+    const tops = new Set([...accounted, ...mounts.rows].map(({ path }) => path));
+    const isAccounted = new Set(accounted);
+    return [...tops].flatMap((top) => {
+      const owner = this.above(top).find((directory) => isAccounted.has(directory));
+      if (owner === undefined) return [];
+      const { mount, ufsPath } = mounts.resolve(top as Path); // a mount's path is valid
+      return [{ directoryId: owner.id, store: mount.ufsUri, path: pathWithinStore(ufsPath) }];
+    });
   }
 
   /** Those at and above a path, the nearest first. */

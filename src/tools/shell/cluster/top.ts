@@ -2,6 +2,8 @@
  * `top`: who uses the cluster, and what they wait for.
  * @module
  */
+
+import { type DirectoryCosts, REQUEST_KINDS } from "../../../base/common/directory_costs.ts";
 import { visible } from "../../../base/common/visible.ts";
 import {
   type ActivityReport,
@@ -38,6 +40,18 @@ function cellsOf(row: UsageRow): readonly string[] {
   ];
 }
 
+function costLines(costs: readonly DirectoryCosts[]): readonly string[] {
+  if (costs.length === 0) return [];
+  const heads = ["QUOTA", "ID", "HITS", "MISSES", "FROM STORE", ...REQUEST_KINDS];
+  const rows = costs.map((one) => [
+    ...[one.path, one.id],
+    ...[one.hitBytes, one.missBytes, one.storeBytes].map(formatBytes),
+    ...REQUEST_KINDS.map((kind) => String(one[kind])),
+  ]);
+  const table = aligned([heads.map((head) => head.toUpperCase()), ...rows]);
+  return ["", "Since the leader's start, with the requests to the store:", ...table];
+}
+
 /** @param scaleOut the remedy when no further thread helps */
 function saturationLine(subject: string, threads: readonly string[], scaleOut: string): string {
   const remedy = threads.includes("main")
@@ -64,6 +78,7 @@ export function linesOf(report: ActivityReport): readonly string[] {
       saturationLine(`Client ${one.client}`, one.threads, "Add mounts or gateways"),
     ),
     ...(rows.length === 0 ? ["No activity"] : aligned(rows)),
+    ...costLines(report.costs ?? []),
   ];
 }
 
@@ -83,6 +98,7 @@ export const top: Command = {
   manual: {
     description: [
       "LOCAL, PEERS and STORE are bytes read from the cache on the client's host, from that on other hosts, and from under stores. A ~ marks an estimate. LATENCY is the mean of an operation, and TIME the sum.",
+      "The last table has each directory with a quota: the bytes that clients read from the cache and from the store, all bytes fetched from the store, and the requests to it by kind.",
       "Users who are no administrators see their own clients. Workers and store requests are always those of the whole cluster.",
     ],
     examples: [
