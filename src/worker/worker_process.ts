@@ -72,6 +72,7 @@ import { Drain } from "./streams/drain.ts";
 import { storedHeadersTable } from "./streams/header_service.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
+import { namingUsers } from "./streams/named_users.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { prefetchTable } from "./streams/prefetch_service.ts";
@@ -329,7 +330,7 @@ async function open(
   });
   const storeFiles = new StoreFiles(mounts, leaderCalls);
   store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
-  const access = drain.guard(new CheckedAccess(leaderCalls, world));
+  const access = drain.guard(namingUsers(new CheckedAccess(leaderCalls, world)));
   const usage = new UsageMeter(counters, world);
   const shared = {
     ...{ access, store, mounts, storeFiles, peers, committer, counters, onEvent },

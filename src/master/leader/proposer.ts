@@ -72,6 +72,11 @@ const NO_EXECUTOR: Executor = {
   whenResolved: () =>
     Promise.reject(new RockpoolError("UNAVAILABLE", "An earlier change waits for the under store")),
   ended: async () => {},
+  hasOverdue: false,
+  isPending: () => false,
+  isOverdue: () => false,
+  whenOverdue: () => new Promise(() => {}),
+  overdueBelow: () => null,
 };
 
 export class Proposer {
@@ -96,7 +101,7 @@ export class Proposer {
     this.#journal = journal;
     this.#state = state;
     this.#clock = clock;
-    this.#queue = new ReservationQueue(state.view, (id, held) => executor().whenResolved(id, held));
+    this.#queue = new ReservationQueue(state.view, executor);
     const settle = (trees: readonly Path[]) => this.#queue.whenFree(treesAt(...trees));
     this.#moves = new TreeMoves(state.view, () => journal.readBarrier(), settle);
     this.#quotas = new QuotaChecks(state, journal, executor);

@@ -21,6 +21,8 @@ export type ColdBlock = {
   /** Where the block begins in its file. */
   readonly offsetBytes: number;
   readonly lengthBytes: number;
+  /** The user for whom it is fetched. */
+  readonly user?: string | undefined;
   /** Whether fetched pages enter the cache. */
   readonly isCached: boolean;
   /** The version of a file that is this one block, if its reader has named it. */
@@ -89,12 +91,13 @@ export function coldBlockOf(
     offsetBytes,
     lengthBytes: blockSize ?? endBytes,
     isCached,
+    user: ufs.user,
     fingerprint: ufs.fingerprint || undefined,
   };
 }
 
-export function ufsOptionsOf({ place, offsetBytes, lengthBytes, fingerprint }: ColdBlock) {
-  return { offsetInFile: offsetBytes, blockSize: lengthBytes, fingerprint, ...place };
+export function ufsOptionsOf({ place, offsetBytes, lengthBytes, fingerprint, user }: ColdBlock) {
+  return { offsetInFile: offsetBytes, blockSize: lengthBytes, fingerprint, user, ...place };
 }
 
 /** The block after this one, without this one's peers; null at the end of the file. */

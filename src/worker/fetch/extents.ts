@@ -77,7 +77,7 @@ function keyOf(block: ColdBlock): string {
 
 function costOf(block: ColdBlock, lengthBytes: number, isDemand: boolean): RangeCost {
   const isRelayed = block.relay !== undefined || block.isPeerOnly === true;
-  return { mountId: block.place.mountId, isRelayed, lengthBytes, isDemand };
+  return { mountId: block.place.mountId, user: block.user, isRelayed, lengthBytes, isDemand };
 }
 
 /** Takes over the references. A copy costs less than a message for each of many short pieces. */

@@ -5,7 +5,8 @@
  * A range reserves all its memory before its request is sent, so a connection never waits for a
  * reader. Ranges that a reader waits for go first, and background work leaves half of the
  * connections and a quarter of the memory to them. A mount takes memory only in proportion to what
- * stays free, so one whose store hangs cannot starve the others.
+ * stays free, so one whose store hangs cannot starve the others. A free connection
+ * goes to the user who has the fewest, and one below their share may use those reserves.
  * @module
  */
 import { BoundedMap } from "../../base/common/bounded_map.ts";
@@ -33,6 +34,8 @@ export type Attempt = {
 
 export type RangeCost = {
   readonly mountId: bigint | undefined;
+  /** Left out for the cluster's own work. */
+  readonly user?: string | undefined;
   readonly isRelayed?: boolean;
   readonly lengthBytes: number;
   /** Whether a reader waits for it. Call `dispatch` after setting it. */
@@ -63,7 +66,10 @@ type Job = {
   hedge: Timer | null;
 };
 
+type Running = Pick<StoreLoad, "runningCount" | "runningBytes">;
+
 const chargeOf = (lengthBytes: number) => pageCountOf(lengthBytes) * PAGE_BYTES;
+const lineOf = ({ mountId, isRelayed, user }: RangeCost) => `${mountId} ${isRelayed} ${user}`;
 const stopped = () => new RockpoolError("CANCELLED", "The worker stops");
 
 export class RangeScheduler {
@@ -94,14 +100,27 @@ export class RangeScheduler {
 
   /** Whether a range would start at once. May reclaim memory for it. */
   admits(cost: RangeCost): boolean {
+    const { user = "", isDemand } = cost;
+    const load = this.loadOf(cost);
+    const { runningCount, limit, users } = load;
+    const nowMs = this.#world.clock.monotonicMs();
+    const { isBehind, claimedCount } = users.standingOf(user, limit / 2, nowMs);
+    const slotCount = isBehind ? limit : isDemand ? limit - claimedCount : limit / 2;
+    const fits =
+      runningCount < slotCount && this.#hasMemory(cost, isBehind ? users.of(user) : load, isBehind);
+    if (!fits && isBehind && !isDemand) users.claim(user, nowMs);
+    return fits;
+  }
+
+  /** @param load the running ranges that count against this one */
+  #hasMemory(cost: RangeCost, load: Running, isBehind: boolean): boolean {
     const { lengthBytes, isDemand } = cost;
-    const { runningCount, runningBytes, limit } = this.loadOf(cost);
-    if (runningCount >= (isDemand ? limit : limit / 2)) return false;
+    const { runningCount, runningBytes } = load;
     if (!isDemand && runningCount > 0 && !dataPlane().pool.hasSpare(lengthBytes)) return false;
     const reserveBytes =
       isDemand || runningCount === 0
         ? runningBytes / SHARE.demand
-        : Math.max(runningBytes / SHARE.background, this.#budgetBytes / 4);
+        : Math.max(runningBytes / SHARE.background, this.#budgetBytes / (isBehind ? 8 : 4));
     // Relayed ranges wait for the other ranges of peers, which must always get memory.
     const forPeersBytes = cost.isRelayed === true ? this.#budgetBytes / 8 : 0;
     while (this.#freeBytes < Math.max(reserveBytes, forPeersBytes) + chargeOf(lengthBytes))
@@ -121,13 +140,29 @@ export class RangeScheduler {
 
   /** Starts the ranges that may run now. */
   dispatch(): void {
-    for (const isDemand of [true, false])
-      for (const job of this.#queued) {
-        if (job.request.isDemand !== isDemand || !this.admits(job.request)) continue;
-        this.#queued.delete(job);
-        if (job.request.isRelayed !== true) job.hedge ??= this.#hedgeLater(job);
-        void this.#attempt(job);
-      }
+    if (this.#queued.size === 0) return;
+    for (const isDemand of [true, false]) {
+      const wanted = this.#queued.values().filter(({ request }) => request.isDemand === isDemand);
+      const lines = [...Map.groupBy(wanted, ({ request }) => lineOf(request)).values()];
+      this.#startInTurns(new Set(lines.map((jobs) => jobs.reverse())));
+    }
+  }
+
+  /** @param lines the queued ranges of each user at each store, the oldest last */
+  #startInTurns(lines: Set<Job[]>): void {
+    const runningCountOf = ([job]: readonly Job[]) =>
+      job === undefined
+        ? 0
+        : this.loadOf(job.request).users.of(job.request.user ?? "").runningCount;
+    while (lines.size > 0) {
+      const line = lines.values().reduce((a, b) => (runningCountOf(b) < runningCountOf(a) ? b : a));
+      const job = line.pop();
+      if (job === undefined || line.length === 0) lines.delete(line);
+      if (job === undefined || !this.#queued.has(job) || !this.admits(job.request)) continue;
+      this.#queued.delete(job);
+      if (job.request.isRelayed !== true) job.hedge ??= this.#hedgeLater(job);
+      void this.#attempt(job);
+    }
   }
 
   /** Fails all ranges, without waiting for a store that hangs. */
@@ -184,6 +219,7 @@ export class RangeScheduler {
     job.attempts.add(aborter);
     load.runningCount++;
     load.runningBytes += chargeBytes;
+    load.users.count(request.user ?? "", 1, chargeBytes);
     try {
       await request.read({ signal, onThrottled, add });
       signal.throwIfAborted();
@@ -198,6 +234,7 @@ export class RangeScheduler {
     } finally {
       load.runningCount--;
       load.runningBytes -= chargeBytes;
+      load.users.count(request.user ?? "", -1, chargeBytes);
       this.dispatch();
     }
   }

@@ -4,6 +4,7 @@
  * successes (AIMD).
  * @module
  */
+import { UserLoads } from "./user_loads.ts";
 
 const MiB = 1024 * 1024;
 /** A range that takes this many times the average is hedged. */
@@ -19,6 +20,7 @@ const AVERAGE_WEIGHT = 0.1;
 const costOf = (lengthBytes: number) => 1 + lengthBytes / MiB;
 
 export class StoreLoad {
+  readonly users = new UserLoads();
   runningCount = 0;
   runningBytes = 0;
   readonly #limitMax: number;

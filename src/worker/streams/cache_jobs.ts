@@ -3,8 +3,8 @@
  * share one job.
  *
  * A job copies the whole block from another worker if the request names one. Otherwise, or when
- * that fails, it copies it from the under store. Each mount has a queue of its own, since its store
- * may hang. When the queue is full, new requests are refused: no reader should wait for caching.
+ * that fails, it copies it from the under store. Each user has a queue for each mount, since its
+ * store may hang. When that is full, new requests are refused: no reader should wait for caching.
  * @module
  */
 import { setMaxListeners } from "node:events";
@@ -22,7 +22,7 @@ import type { Peers } from "../peers/peers.ts";
 import type { BlockStore } from "../store/block_store.ts";
 
 /**
- * Limits of a mount: Alluxio's `alluxio.worker.network.async.cache.manager.threads.max` and
+ * Limits of a queue: Alluxio's `alluxio.worker.network.async.cache.manager.threads.max` and
  * `.queue.max`.
  */
 const RUNNING_MAX = 8;
@@ -65,7 +65,7 @@ type Deps = {
 export class CacheJobs {
   readonly #deps: Deps;
   readonly #jobs = new Map<BlockId, Job>();
-  readonly #slots = new Semaphores<bigint | null>(RUNNING_MAX);
+  readonly #slots = new Semaphores<string>(RUNNING_MAX);
   readonly #stopped = new AbortController();
 
   constructor(deps: Deps) {
@@ -95,8 +95,8 @@ export class CacheJobs {
     if (known?.task.isPassive && !task.isPassive)
       return Promise.allSettled([known.done]).then(() => this.cache(task));
     if (known !== undefined) return known.done;
-    const mountId = task.ufs?.mountId ?? null;
-    const waitingCount = this.#slots.waitingCount(mountId);
+    const queue = task.ufs === null ? "" : `${task.ufs.mountId} ${task.ufs.user}`;
+    const waitingCount = this.#slots.waitingCount(queue);
     const { signal } = this.#stopped;
     if (signal.aborted || waitingCount >= QUEUED_MAX)
       return Promise.reject(
@@ -107,7 +107,7 @@ export class CacheJobs {
         ),
       );
     const done = this.#slots
-      .run(mountId, () => this.#run(task), signal)
+      .run(queue, () => this.#run(task), signal)
       .finally(() => this.#jobs.delete(blockId));
     this.#jobs.set(blockId, { task, done });
     return done;

@@ -6,6 +6,9 @@
  * outcome is unknown is retried, by this leader or the next, and keeps its reservation. A delete or
  * rename that has not reached its store when its caller times out is withdrawn.
  *
+ * A stalled tree delays no other: a directory's new attributes that wait for it hold up nothing
+ * below, and a pool that it has filled has as many slots again for the rest of the store.
+ *
  * A suspended master does not notice that it was deposed, so it confirms its leadership before each
  * request (leadership_proof.ts).
  * @module
@@ -47,9 +50,13 @@ const RUNNING_MAX = 16;
 const REQUESTS_PER_CHANGE = 3;
 /** Waiting intents of a store that are searched for one to start; retries must not block all. */
 const SEARCH_MAX = 256;
+/** The effort for an intent that is not compared with the earlier ones. */
+const GLANCE = 1 / 8;
 const RETRY = { minMs: 100, maxMs: 10_000 };
 /** Timeout for waiting calls; shorter than the two minutes for which a client retries. */
 export const INTENT_WAIT_MS = 5000;
+/** An intent that takes longer counts as stalled. A slow store answers sooner. */
+const OVERDUE_MS = 3000;
 /** After so many attempts, some 15 s, calls no longer wait for intents of others. */
 const ATTEMPTS_LONG = 8;
 /** Unanswered probes in a row after which a store is silent. An intent may use all connections. */
@@ -127,12 +134,30 @@ function covers(above: readonly string[], below: readonly string[]): boolean {
 const overlap = (left: readonly string[], right: readonly string[]) =>
   covers(left, right) || covers(right, left);
 
-function overlapsEarlier(pending: Pending, inLogOrder: Iterable<Pending>): boolean {
+/** @param waiting earlier intents that only set attributes, and cannot start yet */
+function overlapsEarlier(
+  pending: Pending,
+  inLogOrder: Iterable<Pending>,
+  waiting: ReadonlySet<Pending>,
+): boolean {
   for (const earlier of inLogOrder) {
     if (earlier === pending) break;
-    if (overlap(earlier.ufsPaths, pending.ufsPaths)) return true;
+    if (covers(pending.ufsPaths, earlier.ufsPaths)) return true;
+    if (!waiting.has(earlier) && covers(earlier.ufsPaths, pending.ufsPaths)) return true;
   }
   return false;
+}
+
+/** The deepest location that holds the paths of all these intents. */
+function commonTreeOf(intents: Iterable<Pending>): string {
+  let tree: string | null = null;
+  for (const { ufsPaths } of intents)
+    for (const path of ufsPaths) {
+      tree ??= path;
+      while (!isUfsWithin(tree, path) && tree.includes("/"))
+        tree = tree.slice(0, tree.lastIndexOf("/"));
+    }
+  return tree ?? "";
 }
 
 export class UfsIntents {
@@ -142,8 +167,8 @@ export class UfsIntents {
   /** The same by mount, since stores do not wait for each other. */
   readonly #stores = new Map<number | null, Set<Pending>>();
   readonly #ended = new Map<Pending, StoreOutcome>();
-  /** Number of running attempts by pool. */
-  readonly #running = new Map<string | null, number>();
+  /** Running attempts by pool. */
+  readonly #running = new Map<string | null, Set<Pending>>();
   readonly #confirmed: Confirmed[] = [];
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
@@ -244,6 +269,39 @@ export class UfsIntents {
   ended(id: number): Promise<void> {
     const pending = this.#pending.get(id);
     return new Promise((resolve) => (pending ? pending.waiters.add(resolve) : resolve()));
+  }
+
+  isPending(id: number): boolean {
+    return this.#pending.has(id);
+  }
+
+  get hasOverdue(): boolean {
+    const [oldest] = this.#pending.keys();
+    return oldest !== undefined && this.isOverdue(oldest);
+  }
+
+  isOverdue(id: number): boolean {
+    return this.#msUntilOverdue(id) <= 0;
+  }
+
+  /** Resolves when an intent is overdue, or no longer pending. */
+  async whenOverdue(id: number): Promise<void> {
+    if (this.isPending(id))
+      await orTimeout(this.ended(id), Math.ceil(this.#msUntilOverdue(id)), this.#parts.world);
+  }
+
+  /** An overdue intent strictly below a location; null for none. */
+  overdueBelow(ufsPath: string): number | null {
+    for (const { id, ufsPaths } of this.#pending.values()) {
+      if (!this.isOverdue(id)) break;
+      if (ufsPaths.some((path) => path !== ufsPath && isUfsWithin(ufsPath, path))) return id;
+    }
+    return null;
+  }
+
+  #msUntilOverdue(id: number): number {
+    const { addedMs = Infinity } = this.#pending.get(id) ?? {};
+    return addedMs + OVERDUE_MS - this.#parts.world.clock.monotonicMs();
   }
 
   /** Resolves once no intent publishes a write-through file, without a timeout. */
@@ -450,29 +508,48 @@ export class UfsIntents {
   #pump(isNew = false): void {
     if (!this.#leadership.isHeld) return;
     for (const store of this.#stores.values()) {
-      let searchedCount = 0;
+      const waiting = new Set<Pending>();
+      const crowded = new Map<string, string>();
+      let effort = 0;
       for (const pending of store) {
-        const { state, pool, runningMax } = pending;
-        if (pool !== null && searchedCount++ > SEARCH_MAX) break;
-        if (state !== "queued") continue;
-        const hasSlot = pool === null || (this.#running.get(pool) ?? 0) < runningMax;
-        if (hasSlot && !overlapsEarlier(pending, store)) void this.#run(pending, isNew);
+        if (pending.pool !== null && effort > SEARCH_MAX) break;
+        const pool = pending.state === "queued" ? this.#poolWithSlot(pending, crowded) : undefined;
+        if (pending.pool !== null) effort += pool === undefined ? GLANCE : 1;
+        if (pool !== undefined && !overlapsEarlier(pending, store, waiting))
+          void this.#run(pending, pool, isNew);
+        else if (pending.state === "queued" && pending.action.kind === "setAttributes")
+          waiting.add(pending);
       }
     }
   }
 
+  /**
+   * @param crowded for each full pool, the tree in which all its attempts are
+   * @returns undefined when the intent has to wait for a slot
+   */
+  #poolWithSlot(
+    { pool, runningMax, ufsPaths }: Pending,
+    crowded: Map<string, string>,
+  ): string | null | undefined {
+    const running = this.#running.get(pool);
+    if (pool === null || running === undefined || running.size < runningMax) return pool;
+    const tree = crowded.getOrInsertComputed(pool, () => commonTreeOf(running));
+    if (covers([tree], ufsPaths)) return undefined;
+    const spare = `${pool} beside`;
+    return (this.#running.get(spare)?.size ?? 0) < runningMax ? spare : undefined;
+  }
+
   /** Never rejects. */
-  async #run(pending: Pending, isNew: boolean): Promise<void> {
+  async #run(pending: Pending, pool: string | null, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { pool, drops } = pending;
+    const { drops } = pending;
     invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
-    this.#running.set(pool, (this.#running.get(pool) ?? 0) + 1);
+    this.#running.getOrInsert(pool, new Set()).add(pending);
     const result = await this.#outcomeOf(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
-    const runningCount = this.#running.get(pool) ?? 0;
-    invariant(runningCount > 0, "an attempt is counted while it runs");
-    this.#running.set(pool, runningCount - 1);
+    const wasCounted = this.#running.get(pool)?.delete(pending) === true;
+    invariant(wasCounted, "an attempt is counted while it runs");
     if (pending.outcome === null) {
       if ("failure" in result) this.#failed(pending, result.failure);
       else this.#end(pending, result);
