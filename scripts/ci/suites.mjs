@@ -136,7 +136,7 @@ export const ROTATION = [
   },
   {
     name: "browser",
-    seconds: 100,
+    seconds: 130,
     files: ["test/browser/"],
     watches: below("src", "front_ends/web/ front_ends/web_ui/"),
   },

@@ -130,7 +130,12 @@ export async function startMasterWeb(
           activity: (query, showsPaths) =>
             watch.health.activityReport(query, { user: null, maySee: () => showsPaths }),
           files: new WebFiles(
-            { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
+            {
+              fileSystem: namespace.fileSystem,
+              census: watch.census,
+              quotas: parts.quotas,
+              view: parts.state.view,
+            },
             client,
           ),
           elect: (address) => admin.transferTo(address),

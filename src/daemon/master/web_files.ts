@@ -6,15 +6,19 @@
 
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { setImmediate } from "node:timers/promises";
 import { aclEntryText, allAclEntries, hasExtendedAcl } from "../../base/common/acl.ts";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
+import { LIST_BATCH } from "../../base/common/limits.ts";
 import { type Path, parsePath } from "../../base/common/path.ts";
 import { formatHostPort } from "../../base/conf/key_spec.ts";
 import { STAYS } from "../../client/options.ts";
 import type { FileEntry, QuotaShape } from "../../front_ends/web/api_types.ts";
 import type { FileBrowser, Page } from "../../front_ends/web/sources.ts";
 import type { Quotas } from "../../master/leader/quotas/quotas.ts";
-import type { FileInfo } from "../../master/model/api.ts";
+import type { FileInfo, ListOffset, ListPage } from "../../master/model/api.ts";
+import { isStored } from "../../master/model/inode.ts";
+import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import type { Census } from "../../master/namespace/census.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";
 import { CALL_TIMEOUT_MS, type LazyClient } from "../process_web.ts";
@@ -22,6 +26,8 @@ import type { MasterParts } from "./parts.ts";
 
 const CENSUS_WAIT_MS = 1_000;
 const READ = { loadMetadata: "once", accessBits: 0 } as const;
+/** Not strict, since an operator must find the other entries. */
+const LIST = { isRecursive: false, loadMetadata: "once", prefix: "", isStrict: false } as const;
 
 export function fileEntry(info: FileInfo): FileEntry {
   const { blocks, id } = info;
@@ -68,6 +74,7 @@ export class WebFiles implements FileBrowser {
   readonly #fileSystem: MasterParts["namespace"]["fileSystem"];
   readonly #census: Census;
   readonly #quotas: Pick<Quotas, "at">;
+  readonly #view: Pick<NamespaceView, "inode">;
   readonly #client: LazyClient;
 
   constructor(
@@ -75,13 +82,21 @@ export class WebFiles implements FileBrowser {
       readonly fileSystem: MasterParts["namespace"]["fileSystem"];
       readonly census: Census;
       readonly quotas: Pick<Quotas, "at">;
+      readonly view: Pick<NamespaceView, "inode">;
     },
     client: LazyClient,
   ) {
     this.#fileSystem = parts.fileSystem;
     this.#census = parts.census;
     this.#quotas = parts.quotas;
+    this.#view = parts.view;
     this.#client = client;
+  }
+
+  #entryOf(info: FileInfo): FileEntry {
+    const inode = info.isDirectory ? this.#view.inode(info.id) : null;
+    const isUnlisted = inode?.kind === "directory" && !inode.isListed && isStored(inode);
+    return { ...fileEntry(info), ...(isUnlisted && { isUnlisted }) };
   }
 
   async status(path: string): Promise<FileEntry> {
@@ -93,16 +108,46 @@ export class WebFiles implements FileBrowser {
       SYSTEM_CALL,
       parsePath(path),
       {
-        isRecursive: false,
-        loadMetadata: "once",
+        ...LIST,
         offset: offset === 0 ? { kind: "start" } : { kind: "skip", count: offset },
         batchSize: Math.max(1, limit),
-        prefix: "",
-        isStrict: false, // an operator must find the other entries
       },
     );
-    const entries = fileInfos.slice(0, limit).map(fileEntry);
-    return { entries, total: Math.max(fileCount, offset + entries.length) };
+    const entries = fileInfos.slice(0, limit).map((info) => this.#entryOf(info));
+    return {
+      entries,
+      total: Math.max(fileCount, entries.length === 0 ? 0 : offset + entries.length),
+    };
+  }
+
+  async search(
+    path: string,
+    text: string,
+    { offset, limit }: { readonly offset: number; readonly limit: number },
+    signal: AbortSignal,
+  ): Promise<Page<FileEntry>> {
+    const wanted = text.toLowerCase();
+    const entries: FileEntry[] = [];
+    let total = 0;
+    for (let position: ListOffset = { kind: "start" }; !signal.aborted;) {
+      const options = { ...LIST, offset: position, batchSize: LIST_BATCH };
+      const page: ListPage = await this.#fileSystem.listStatusPartial(
+        SYSTEM_CALL,
+        parsePath(path),
+        options,
+      );
+      for (const info of page.fileInfos.filter(({ name }) => name.toLowerCase().includes(wanted)))
+        if (total++ >= offset && entries.length < limit) entries.push(this.#entryOf(info));
+      if (!page.isTruncated) break;
+      position = { kind: "afterName", name: page.fileInfos.at(-1)?.name ?? "" };
+      await setImmediate();
+    }
+    return { entries, total };
+  }
+
+  async refresh(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void> {
+    const client = await this.#client.get();
+    for await (const _ of client.listStatus(path, { isRecursive, loadMetadata: "ALWAYS", signal }));
   }
 
   async quotas(path: string): Promise<readonly QuotaShape[]> {
@@ -132,8 +177,17 @@ export class WebFiles implements FileBrowser {
   async read(path: string, offset: number, lengthBytes: number): Promise<Uint8Array> {
     const client = await this.#client.get();
     const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
-    const file = await client.openFile(path, { readType: "NO_CACHE", signal });
-    return file.readAt(offset, lengthBytes, { signal });
+    try {
+      const file = await client.openFile(path, { readType: "NO_CACHE", signal });
+      return await file.readAt(offset, lengthBytes, { signal });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `No worker has delivered it within ${CALL_TIMEOUT_MS / 1000} s`,
+        "Check the workers that have its blocks, and its under store",
+      );
+    }
   }
 
   async open(path: string, offset: number, lengthBytes: number | null, signal: AbortSignal) {

@@ -226,6 +226,8 @@ export type FileEntry = {
   readonly isPinned: boolean;
   readonly isCompleted: boolean;
   readonly isMountPoint: boolean;
+  /** Set for a directory whose under store may have entries that are not counted yet. */
+  readonly isUnlisted?: true;
   readonly inAlluxioPercentage: number;
   readonly ufsPath: string;
   readonly blocks: readonly BlockEntry[];

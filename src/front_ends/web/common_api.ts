@@ -160,7 +160,7 @@ function unknownLog(name: string, known: readonly string[]): WebReply {
  * Without `path`: the list of logs. Otherwise one page of a log, from `offset`, or from that far
  * before its `end`.
  */
-async function logsReply({ query }: WebRequest, source: CommonSource): Promise<WebReply> {
+async function logsReply({ query, signal }: WebRequest, source: CommonSource): Promise<WebReply> {
   if (!source.settings().hasFileInfo) return apiJson({});
   const common = { debug: source.isDebug, invalidPathError: "", fatalError: null };
   const name = query.get("path") ?? "";
@@ -173,16 +173,18 @@ async function logsReply({ query }: WebRequest, source: CommonSource): Promise<W
   }
   const length = Math.min(numberOf(query, "length", PREVIEW_BYTES), LOG_PAGE_BYTES_MAX);
   const found = await source.logs.stat(name);
-  const page = await source.logs.page(name, offsetOf(query, found.sizeBytes), length);
-  return apiJson({
-    ...common,
-    currentPath: name,
-    viewingOffset: page.offsetBytes,
-    fileData: page.text,
-    fileInfos: [],
-    ntotalFile: 0,
-    sizeBytes: page.sizeBytes,
-  });
+  const about = { ...common, currentPath: name, fileInfos: [], ntotalFile: 0 };
+  const filter = query.get("filter") ?? "";
+  if (filter !== "") {
+    const { text: fileData, ...counts } = await source.logs.search(name, filter, signal);
+    return apiJson({ ...about, ...counts, fileData, viewingOffset: 0, sizeBytes: found.sizeBytes });
+  }
+  const { text, offsetBytes, sizeBytes } = await source.logs.page(
+    name,
+    offsetOf(query, found.sizeBytes),
+    length,
+  );
+  return apiJson({ ...about, viewingOffset: offsetBytes, fileData: text, sizeBytes });
 }
 
 /**

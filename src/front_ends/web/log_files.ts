@@ -9,6 +9,7 @@
 import { createReadStream } from "node:fs";
 import { lstat, open, readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { codeOf, RockpoolError } from "../../base/common/errors.ts";
 
@@ -98,6 +99,31 @@ export class LogFiles {
     } finally {
       await file.close();
     }
+  }
+
+  /**
+   * The lines of a whole log that contain a text, in either case.
+   * @returns their number, and the last ones that fit into a page
+   * @throws RockpoolError NOT_FOUND
+   */
+  async search(name: string, text: string, signal: AbortSignal) {
+    await this.stat(name);
+    const wanted = text.toLowerCase();
+    const input = createReadStream(this.#pathOf(name));
+    const lines: string[] = [];
+    let [matchCount, chars] = [0, 0];
+    try {
+      for await (const line of createInterface({ input, crlfDelay: Infinity, signal })) {
+        if (!line.toLowerCase().includes(wanted)) continue;
+        matchCount++;
+        chars += line.length;
+        lines.push(line);
+        while (chars > LOG_PAGE_BYTES_MAX && lines.length > 1) chars -= lines.shift()?.length ?? 0;
+      }
+    } finally {
+      input.destroy();
+    }
+    return { text: lines.join("\n"), matchCount, shownCount: lines.length };
   }
 
   /** Streams a range of a log. @throws RockpoolError NOT_FOUND */

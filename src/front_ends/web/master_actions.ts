@@ -1,7 +1,7 @@
 /**
  * Changes that pages and programs can make by small requests to the leader: transfer the
- * leadership, and create, delete or rename files and directories. The guard checks each request
- * before its body is read.
+ * leadership, and create, delete, rename or refresh files and directories. The guard checks each
+ * request before its body is read.
  * @module
  */
 import { BoundedMap } from "../../base/common/bounded_map.ts";
@@ -70,6 +70,12 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const path = textOf(fields, "path", 'Send {"path": "/directory"}');
     await files.createDirectory(path);
     return { path };
+  },
+  async refresh(fields, { files }, signal) {
+    const path = textOf(fields, "path", 'Send {"path": "/directory"}');
+    const isRecursive = fields["recursive"] === true;
+    await files.refresh(path, isRecursive, signal);
+    return { path, recursive: isRecursive };
   },
   async remove(fields, { files }, signal) {
     const path = textOf(

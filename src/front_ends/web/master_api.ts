@@ -328,7 +328,8 @@ function init(source: MasterSource): WebReply {
 
 const INVALID_PATH = "Error: Invalid Path";
 
-async function browse({ query }: WebRequest, source: MasterSource): Promise<WebReply> {
+async function browse(request: WebRequest, source: MasterSource): Promise<WebReply> {
+  const { query } = request;
   if (!source.settings().hasFileInfo) return apiJson({});
   const path = query.get("path") || "/";
   const common = {
@@ -350,7 +351,7 @@ async function browse({ query }: WebRequest, source: MasterSource): Promise<WebR
     const about = { ...common, currentDirectory: shape, blockSizeBytes: shape["blockSizeBytes"] };
     return apiJson(
       current.isDirectory
-        ? { ...about, ...(await directory(current, query, source)) }
+        ? { ...about, ...(await directory(current, request, source)) }
         : { ...about, ...(await preview(current, query, source)) },
     );
   } catch (error) {
@@ -363,12 +364,15 @@ async function browse({ query }: WebRequest, source: MasterSource): Promise<WebR
   }
 }
 
-async function directory(current: FileEntry, query: URLSearchParams, source: MasterSource) {
+async function directory(current: FileEntry, { query, signal }: WebRequest, source: MasterSource) {
   const { offset, limit } = pageOf(query);
+  const filter = query.get("filter") ?? "";
   const names = current.path.split("/").slice(1, -1);
   const above = ["/", ...names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`)];
   const [page, quotas, parents] = await Promise.all([
-    source.files.list(current.path, offset, limit),
+    filter === ""
+      ? source.files.list(current.path, offset, limit)
+      : source.files.search(current.path, filter, { offset, limit }, signal),
     source.files.quotas(current.path),
     current.path === "/" ? [] : Promise.all(above.map((path) => source.files.status(path))),
   ]);
@@ -382,18 +386,31 @@ async function directory(current: FileEntry, query: URLSearchParams, source: Mas
   };
 }
 
+/** A file that cannot be read still has details to show. */
+async function contentOf(file: FileEntry, offset: number, length: number, source: MasterSource) {
+  if (!file.isCompleted || length <= 0) return { bytes: new Uint8Array(0) };
+  try {
+    return { bytes: await source.files.read(file.path, offset, length) };
+  } catch (error) {
+    if (!isRockpoolError(error)) throw error;
+    return {
+      bytes: new Uint8Array(0),
+      fileDataError: [error.message, error.remedy].filter(Boolean).join(". "),
+    };
+  }
+}
+
 /** Part of a file as text and as raw bytes. */
 async function preview(file: FileEntry, query: URLSearchParams, source: MasterSource) {
   const offset = offsetOf(query, file.lengthBytes);
-  const length = Math.min(PREVIEW_BYTES, file.lengthBytes - offset);
-  const bytes =
-    file.isCompleted && length > 0
-      ? await source.files.read(file.path, offset, length)
-      : new Uint8Array(0);
+  const wanted = Math.min(numberOf(query, "length", PREVIEW_BYTES), 2 * PREVIEW_BYTES);
+  const length = Math.min(wanted, file.lengthBytes - offset);
+  const { bytes, ...failure } = await contentOf(file, offset, length, source);
   const text = Buffer.from(bytes).toString("utf8");
   return {
     fileData: file.isCompleted ? text : "The requested file is not complete yet.",
     fileDataBase64: Buffer.from(bytes).toString("base64"),
+    ...failure,
     fileBlocks: file.blocks.map(blockShape),
     viewingOffset: offset,
     fileInfos: null,

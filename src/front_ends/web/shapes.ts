@@ -87,6 +87,7 @@ export function fileShape(file: FileEntry): Readonly<Record<string, unknown>> {
     modifiedMs: file.modifiedMs,
     isCompleted: file.isCompleted,
     isMountPoint: file.isMountPoint,
+    ...(file.isUnlisted && { isUnlisted: true }),
     ufsPath: file.ufsPath,
     acl: file.acl,
   };

@@ -32,6 +32,15 @@ export type Page<T> = { readonly entries: readonly T[]; readonly total: number }
 export interface FileBrowser {
   status(path: string): Promise<FileEntry>;
   list(path: string, offset: number, limit: number): Promise<Page<FileEntry>>;
+  /** The entries whose names contain a text, in either case. */
+  search(
+    path: string,
+    text: string,
+    page: { readonly offset: number; readonly limit: number },
+    signal: AbortSignal,
+  ): Promise<Page<FileEntry>>;
+  /** Compares a directory with its under store, and takes over what is there. */
+  refresh(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void>;
   /** Quotas of the folder and of those above it. */
   quotas(path: string): Promise<readonly QuotaShape[]>;
   /** Files whose blocks are all cached; `atMs` is the time of that count. */

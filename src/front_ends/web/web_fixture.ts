@@ -171,6 +171,15 @@ export class OneFile implements FileBrowser {
     return { entries: [FILE].slice(offset, offset + limit), total: 1 };
   }
 
+  async search(_path: string, text: string) {
+    const entries = [FILE].filter(({ name }) => name.includes(text));
+    return { entries, total: entries.length };
+  }
+
+  async refresh(path: string, isRecursive: boolean): Promise<void> {
+    this.changes.push(`refresh ${path} ${isRecursive}`);
+  }
+
   async quotas() {
     return [{ path: "/d", bytes: 8, files: 1, bytesMax: 100, filesMax: null }];
   }

@@ -5,6 +5,8 @@
 import type { Leader, StatusDocument } from "../web/api_types.ts";
 
 const TIMEOUT_MS = 5_000;
+/** For answers that may need a listing of the store, a read, or a search. */
+export const LONG_TIMEOUT_MS = 60_000;
 const ASK_LEADER_MS = 1_000;
 
 /** The process answered with an error. */
@@ -49,14 +51,26 @@ function failureIn(status: number, contentType: string | null, text: string): Ap
   );
 }
 
-/** @throws ApiError, or the error of `fetch` when there is no answer */
-export async function ask<T>(path: string, signal?: AbortSignal): Promise<T> {
-  const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await fetch(path, {
-    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
-  });
-  if (!response.ok) throw await failureOf(response);
-  return (await response.json()) as T; // sent by our own server of the same version
+/** @throws ApiError; Error when there is no answer */
+export async function ask<T>(
+  path: string,
+  signal?: AbortSignal,
+  timeoutMs = TIMEOUT_MS,
+): Promise<T> {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  try {
+    const response = await fetch(path, {
+      signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+    });
+    if (!response.ok) throw await failureOf(response);
+    return (await response.json()) as T; // sent by our own server of the same version
+  } catch (cause) {
+    if (cause instanceof ApiError) throw cause;
+    const why = timeout.aborted
+      ? `has not answered for ${timeoutMs / 1000} s`
+      : "cannot be reached";
+    throw new Error(`${location.host} ${why}.`, { cause });
+  }
 }
 
 /** Names the operation, so that it is carried out once even if the browser sends it again. */
@@ -68,7 +82,12 @@ export async function sendJson(
   const operation = crypto.getRandomValues(new Uint32Array(4)).join("-");
   const body = JSON.stringify({ ...fields, operation });
   const headers = { "content-type": "application/json" };
-  const response = await fetch(path, { method: "POST", headers, body, signal });
+  const response = await fetch(path, { method: "POST", headers, body, signal }).catch(
+    (cause: unknown) => {
+      const look = "The change may be made all the same: look again.";
+      throw new Error(`The connection to ${location.host} broke. ${look}`, { cause });
+    },
+  );
   if (!response.ok) throw await failureOf(response);
 }
 

@@ -220,6 +220,25 @@ export function Failure(props: { readonly error: Error }) {
   return <Notice mood="bad">{error.message}</Notice>;
 }
 
+export function SearchField(props: {
+  readonly label: string;
+  readonly placeholder: string;
+  readonly value: string;
+  readonly onValue: (value: string) => void;
+}) {
+  return (
+    <label class="grow">
+      <span class="visually-hidden">{props.label}</span>
+      <input
+        type="search"
+        placeholder={props.placeholder}
+        value={props.value}
+        onInput={({ currentTarget }) => props.onValue(currentTarget.value)}
+      />
+    </label>
+  );
+}
+
 export function Pager(props: {
   readonly offset: number;
   readonly limit: number;
@@ -243,7 +262,12 @@ export function Pager(props: {
       </span>
       {steps.map(([name, at, isPossible]) =>
         isPossible ? (
-          <a key={name} class="button" href={hrefAt(at)}>
+          <a
+            key={name}
+            class="button"
+            href={hrefAt(at)}
+            onClick={({ currentTarget }) => currentTarget.closest(".card")?.scrollIntoView()}
+          >
             {name}
           </a>
         ) : (

@@ -38,3 +38,17 @@ export function useRoute(): Route {
   }, []);
   return route;
 }
+
+/** A text that the page's address keeps, so that Back and a reload find it again. */
+export function useParameter(name: string): readonly [string, (value: string) => void] {
+  const inAddress = parseRoute(location.hash).query.get(name) ?? "";
+  const [, setTyped] = useState(inAddress);
+  const set = (value: string) => {
+    const { page, query } = parseRoute(location.hash);
+    if (value === "") query.delete(name);
+    else query.set(name, value);
+    history.replaceState(null, "", hrefOf(page, Object.fromEntries(query)));
+    setTyped(value);
+  };
+  return [inAddress, set];
+}

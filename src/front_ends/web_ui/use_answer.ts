@@ -14,10 +14,12 @@ export type Answer<T> = {
    */
   readonly value: T | null;
   readonly error: Error | null;
+  /** False while `value` is the answer to the previous question. */
+  readonly isCurrent: boolean;
   readonly again: () => void;
 };
 
-export function useAnswer<T>(path: string, isLive = true): Answer<T> {
+export function useAnswer<T>(path: string, isLive = true, timeoutMs?: number): Answer<T> {
   const [state, setState] = useState<{ path: string; value: T | null; error: Error | null }>({
     path,
     value: null,
@@ -32,8 +34,8 @@ export function useAnswer<T>(path: string, isLive = true): Answer<T> {
       if (isLive && !aborter.signal.aborted) timer = setTimeout(load, paceMs);
     };
     const load = () => {
-      if (document.hidden) return next();
-      ask<T>(path, aborter.signal)
+      if (document.hidden && isLive) return next();
+      ask<T>(path, aborter.signal, timeoutMs)
         .then((value) => setState({ path, value, error: null }))
         .catch((error: unknown) => {
           if (aborter.signal.aborted) return;
@@ -51,10 +53,23 @@ export function useAnswer<T>(path: string, isLive = true): Answer<T> {
       aborter.abort();
       clearTimeout(timer);
     };
-  }, [path, isLive, version]);
+  }, [path, isLive, timeoutMs, version]);
   return {
     value: state.value,
-    error: state.error,
+    error: state.path === path ? state.error : null,
+    isCurrent: state.path === path,
     again: () => setVersion((before) => before + 1),
   };
+}
+
+const TYPING_PAUSE_MS = 250;
+
+/** A text that follows the typed one after a pause, so that not each key starts a search. */
+export function useSettled(typed: string): string {
+  const [settled, setSettled] = useState(typed);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(typed), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  return settled;
 }

@@ -3,9 +3,9 @@
  * uploads and downloads.
  * @module
  */
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { QuotaShape } from "../../web/api_types.ts";
-import { query } from "../api.ts";
+import { LONG_TIMEOUT_MS, query } from "../api.ts";
 import {
   Badge,
   Card,
@@ -13,19 +13,23 @@ import {
   Facts,
   Failure,
   Notice,
+  type Outcome,
   Pager,
+  SearchField,
   Table,
-  useOutcome,
   WebLink,
 } from "../components.tsx";
 import { count, percent, plural, size, time } from "../format.ts";
-import { hrefOf } from "../router.ts";
-import { useAnswer } from "../use_answer.ts";
-import { FileActions, NewFolder, type Tell } from "./file_actions.tsx";
+import { hrefOf, useParameter } from "../router.ts";
+import { useAnswer, useSettled } from "../use_answer.ts";
+import { FileActions, NewFolder, Refresh, type Tell } from "./file_actions.tsx";
 import { UploadButton, type Uploads } from "./uploads.tsx";
 
 const LIMIT = 50;
+const BROWSE = "/api/v1/master/webui_browse";
 const PREVIEW_BYTES = 5 * 1024;
+/** Completes a character that begins on this page. */
+const OVERLAP_BYTES = 3;
 
 type Place = {
   readonly host: string;
@@ -55,6 +59,7 @@ export type FileShape = {
   readonly pinned: boolean;
   readonly isCompleted: boolean;
   readonly isMountPoint: boolean;
+  readonly isUnlisted?: true;
   readonly inAlluxioPercentage: number;
   readonly ufsPath: string;
 };
@@ -66,6 +71,7 @@ type Browse = {
   readonly quotas?: readonly QuotaShape[];
   readonly fileBlocks: readonly Block[] | null;
   readonly fileDataBase64?: string;
+  readonly fileDataError?: string;
   readonly viewingOffset: number;
 };
 
@@ -76,7 +82,7 @@ const FILE_COLUMNS: readonly Column<FileShape>[] = [
     cell: ({ name, absolutePath, isDirectory, isMountPoint, isCompleted, pinned }) => (
       <>
         <a class={isDirectory ? "folder" : "file"} href={hrefOf("browse", { path: absolutePath })}>
-          {name}
+          {name.trim() === "" ? `“${"␣".repeat(name.length)}”` : name}
           {isDirectory ? "/" : ""}
         </a>
         {isMountPoint ? <Badge mood="accent">mount</Badge> : null}
@@ -88,8 +94,10 @@ const FILE_COLUMNS: readonly Column<FileShape>[] = [
   {
     head: "Size",
     isNumber: true,
-    cell: ({ isDirectory, lengthBytes }) =>
-      isDirectory ? plural(lengthBytes, "entry", "entries") : size(lengthBytes),
+    cell: ({ isDirectory, isUnlisted, lengthBytes }) => {
+      if (isUnlisted) return <span class="quiet">not listed yet</span>;
+      return isDirectory ? plural(lengthBytes, "entry", "entries") : size(lengthBytes);
+    },
   },
   {
     head: "Cached",
@@ -151,19 +159,85 @@ function looksBinary(bytes: Uint8Array): boolean {
   return bytes.some((byte) => byte === 0 || (byte < 32 && ![9, 10, 12, 13, 27].includes(byte)));
 }
 
+/** The characters that begin within a page. */
+function textOf(bytes: Uint8Array, isFirstPage: boolean): string {
+  const startOf = (at: number) => {
+    let start = at;
+    while (start < at + OVERLAP_BYTES && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;
+    return start;
+  };
+  return new TextDecoder().decode(
+    bytes.subarray(isFirstPage ? 0 : startOf(0), startOf(PREVIEW_BYTES)),
+  );
+}
+
+/** Reads each page once, since every read counts in the hit rate and may cost a request. */
+function Content({ file, offset }: { readonly file: FileShape; readonly offset: number }) {
+  const { absolutePath: path } = file;
+  const { value, error, isCurrent } = useAnswer<Browse>(
+    `${BROWSE}${query({ path, offset, length: PREVIEW_BYTES + OVERLAP_BYTES })}`,
+    false,
+    LONG_TIMEOUT_MS,
+  );
+  const failure = error?.message ?? (isCurrent ? value?.fileDataError : undefined);
+  const bytes = bytesOf(value?.fileDataBase64 ?? "");
+  const [choice, setChoice] = useState<"text" | "hex" | null>(null);
+  const view = choice ?? (looksBinary(bytes) ? "hex" : "text");
+  const text =
+    view === "hex"
+      ? hexOf(bytes.subarray(0, PREVIEW_BYTES), value?.viewingOffset ?? 0)
+      : textOf(bytes, offset === 0);
+  return (
+    <Card
+      title="Content"
+      aside={
+        <fieldset class="choice">
+          <legend class="visually-hidden">Display as</legend>
+          {(["text", "hex"] as const).map((each) => (
+            <label key={each}>
+              <input
+                type="radio"
+                name="view"
+                checked={view === each}
+                onChange={() => setChoice(each)}
+              />
+              {each}
+            </label>
+          ))}
+        </fieldset>
+      }
+    >
+      {failure !== undefined ? (
+        <Notice mood="bad">The content cannot be read. {failure}</Notice>
+      ) : file.isCompleted && (value === null || !isCurrent) ? (
+        <p class="quiet">Reading…</p>
+      ) : file.isCompleted ? (
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reached by keyboard
+        <pre class="content" tabIndex={0}>
+          {text}
+        </pre>
+      ) : (
+        <p class="quiet">The file is incomplete: it is being written, or its writer has stopped.</p>
+      )}
+      <Pager
+        offset={offset}
+        limit={PREVIEW_BYTES}
+        total={file.lengthBytes}
+        hrefAt={(at) => hrefOf("browse", { path, offset: at })}
+      />
+    </Card>
+  );
+}
+
 function FileView(props: {
   readonly file: FileShape;
   readonly answer: Browse;
+  readonly offset: number;
   /** Reports the result of an action; null when the web UI may not change files. */
   readonly tell: Tell | null;
 }) {
-  const { file, answer, tell } = props;
-  const bytes = bytesOf(answer.fileDataBase64 ?? "");
-  const [choice, setChoice] = useState<"text" | "hex" | null>(null);
-  const view = choice ?? (looksBinary(bytes) ? "hex" : "text");
+  const { file, answer, offset, tell } = props;
   const { absolutePath: path } = file;
-  const text =
-    view === "hex" ? hexOf(bytes, answer.viewingOffset) : new TextDecoder().decode(bytes);
   return (
     <>
       <Card
@@ -198,42 +272,11 @@ function FileView(props: {
           ]}
         />
       </Card>
-      <Card
-        title="Content"
-        aside={
-          <fieldset class="choice">
-            <legend class="visually-hidden">Display as</legend>
-            {(["text", "hex"] as const).map((each) => (
-              <label key={each}>
-                <input
-                  type="radio"
-                  name="view"
-                  checked={view === each}
-                  onChange={() => setChoice(each)}
-                />
-                {each}
-              </label>
-            ))}
-          </fieldset>
-        }
-      >
-        {file.isCompleted ? (
-          // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reached by keyboard
-          <pre class="content" tabIndex={0}>
-            {text}
-          </pre>
-        ) : (
-          <p class="quiet">
-            The file is incomplete: it is being written, or its writer has stopped.
-          </p>
-        )}
-        <Pager
-          offset={answer.viewingOffset}
-          limit={PREVIEW_BYTES}
-          total={file.lengthBytes}
-          hrefAt={(offset) => hrefOf("browse", { path, offset })}
-        />
-      </Card>
+      <Content
+        key={`${file.idText} ${file.lengthBytes} ${file.modifiedMs} ${file.isCompleted}`}
+        file={file}
+        offset={offset}
+      />
       <Card title={`Blocks (${answer.fileBlocks?.length ?? 0})`}>
         <Table
           label="Blocks"
@@ -286,24 +329,60 @@ function QuotaFacts({ quotas }: { readonly quotas: readonly QuotaShape[] }) {
   );
 }
 
-export function BrowsePage(props: {
+function emptyText(filter: string, total: number): string {
+  if (total > 0) return "This page is past the end.";
+  return filter === "" ? "The directory is empty." : "No name contains that.";
+}
+
+type BrowseProps = {
   readonly query: URLSearchParams;
   readonly hasActions: boolean;
   readonly uploads: Uploads;
-}) {
+};
+
+export function BrowsePage(props: BrowseProps) {
   const path = props.query.get("path") || "/";
-  const offset = Number(props.query.get("offset") ?? 0) || 0;
+  // A notice belongs to one path: where its action began, or where that has led.
+  const [told, setTold] = useState<{ readonly outcome: Outcome; readonly at: string } | null>(null);
+  useEffect(() => setTold((last) => (last?.at === path ? last : null)), [path]);
+  // With the key, nothing of the previous path is shown or acted on while this one loads.
+  return (
+    <PathView
+      key={path}
+      {...props}
+      path={path}
+      outcome={told?.at === path ? told.outcome : null}
+      onOutcome={(outcome, at) => setTold({ outcome, at })}
+    />
+  );
+}
+
+function PathView(
+  props: BrowseProps & {
+    readonly path: string;
+    readonly outcome: Outcome;
+    readonly onOutcome: (outcome: Outcome, at: string) => void;
+  },
+) {
+  const { path, outcome } = props;
+  const [sought, setSought] = useParameter("filter");
+  const filter = useSettled(sought);
+  const isNewSearch = filter !== (props.query.get("filter") ?? "");
+  const offset = isNewSearch ? 0 : Number(props.query.get("offset") ?? 0) || 0;
+  // With a length of 0, no content is read. A search reads all entries, and is not repeated.
   const { value, error, again } = useAnswer<Browse>(
-    `/api/v1/master/webui_browse${query({ path, offset, limit: LIMIT })}`,
+    `${BROWSE}${query({ path, offset, limit: LIMIT, length: 0, filter })}`,
+    filter === "",
+    LONG_TIMEOUT_MS,
   );
   const [typed, setTyped] = useState<string | null>(null);
-  const [outcome, setOutcome] = useOutcome();
   const current = value?.currentDirectory;
+  const directory = value === null ? path : current?.isDirectory ? current.absolutePath : null;
   const tell: Tell | null = props.hasActions
     ? (told) => {
-        setOutcome(told);
-        if (current?.isDirectory === false && told?.path !== undefined)
-          location.hash = hrefOf("browse", { path: told.path });
+        const next = (current?.isDirectory === false ? told?.path : undefined) ?? path;
+        props.onOutcome(told, next);
+        if (next !== path) location.hash = hrefOf("browse", { path: next });
         again();
       }
     : null;
@@ -321,7 +400,12 @@ export function BrowsePage(props: {
         class="row"
         onSubmit={(event) => {
           event.preventDefault();
-          location.hash = hrefOf("browse", { path: typed ?? path });
+          const isName =
+            typed !== null && typed !== "" && !typed.startsWith("/") && directory !== null;
+          location.hash = hrefOf(
+            "browse",
+            isName ? { path, filter: typed } : { path: typed ?? path },
+          );
           setTyped(null);
         }}
       >
@@ -335,15 +419,17 @@ export function BrowsePage(props: {
           />
         </label>
         <button type="submit">Go</button>
-        {current?.isDirectory === true && tell !== null ? (
+        {directory !== null && tell !== null ? (
           <>
-            <NewFolder directory={current.absolutePath} tell={tell} />
-            <UploadButton uploads={props.uploads} directory={current.absolutePath} onDone={again} />
+            <Refresh directory={directory} tell={tell} />
+            <NewFolder directory={directory} tell={tell} />
+            <UploadButton uploads={props.uploads} directory={directory} onDone={again} />
           </>
         ) : null}
       </form>
       {outcome === null ? null : <Notice mood={outcome.mood}>{outcome.text}</Notice>}
       {error === null ? null : <Failure error={error} />}
+      {value === null && error === null ? <p class="quiet">Loading…</p> : null}
       {value?.invalidPathError ? <Notice mood="bad">{value.invalidPathError}</Notice> : null}
       {value !== null && value.currentDirectory === undefined && !value.invalidPathError ? (
         <Notice mood="warn">Showing files is off (alluxio.web.file.info.enabled=false).</Notice>
@@ -354,23 +440,31 @@ export function BrowsePage(props: {
           aside={<span class="quiet">{plural(value.ntotalFile, "entry", "entries")}</span>}
         >
           <QuotaFacts quotas={value.quotas ?? []} />
+          <div class="row">
+            <SearchField
+              label="Search by name"
+              placeholder="Search this folder by name"
+              value={sought}
+              onValue={setSought}
+            />
+          </div>
           <Table
             label={`Entries of ${current.absolutePath}`}
             rows={value.fileInfos ?? []}
             columns={columns}
             keyOf={({ absolutePath }) => absolutePath}
-            empty="The directory is empty."
+            empty={emptyText(filter, value.ntotalFile)}
           />
           <Pager
             offset={offset}
             limit={LIMIT}
             total={value.ntotalFile}
-            hrefAt={(at) => hrefOf("browse", { path, offset: at })}
+            hrefAt={(at) => hrefOf("browse", { path, offset: at, ...(filter && { filter }) })}
           />
         </Card>
       ) : null}
       {value !== null && current?.isDirectory === false ? (
-        <FileView key={current.absolutePath} file={current} answer={value} tell={tell} />
+        <FileView file={current} answer={value} offset={offset} tell={tell} />
       ) : null}
     </>
   );

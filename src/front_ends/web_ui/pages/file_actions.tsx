@@ -1,6 +1,6 @@
 /**
- * Actions for directories and files: new folder, rename, delete. A dialog names the file or
- * directory before anything is changed, and shows the master's error if the action fails.
+ * Actions for directories and files: new folder, refresh, rename, delete. A dialog names the file
+ * or directory before anything is changed, and shows the master's error if the action fails.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -10,6 +10,8 @@ import { Confirm, messageOf, type Outcome } from "../components.tsx";
 import { plural, size } from "../format.ts";
 
 export const API = "/api/v1/master/";
+/** Alluxio's words, which the masters keep for its clients. */
+const NOT_IN_SYNC = "UFS dir not in sync";
 const CANCELLED = "Cancelled. It may be done all the same: look again in a few seconds.";
 
 /** The data of a file or directory that the dialogs show. */
@@ -84,6 +86,25 @@ export function NewFolder(props: { readonly directory: string; readonly tell: Te
   );
 }
 
+export function Refresh({ directory, tell }: { readonly directory: string; readonly tell: Tell }) {
+  const [isBusy, setBusy] = useState(false);
+  const refresh = async () => {
+    setBusy(true);
+    try {
+      await sendJson(`${API}refresh`, { path: directory });
+      tell({ mood: "good", text: `${directory} shows what its under store has.` });
+    } catch (error) {
+      tell({ mood: "bad", text: messageOf(error) });
+    }
+    setBusy(false);
+  };
+  return (
+    <button type="button" disabled={isBusy} onClick={() => void refresh()}>
+      {isBusy ? "Refreshing…" : "Refresh from store"}
+    </button>
+  );
+}
+
 /** Sends the change of a dialog. The page tells of a failure that the dialog no longer can. */
 function useChange(tell: Tell) {
   const isShown = useRef(true);
@@ -152,6 +173,36 @@ function directoryText(entryCount: number | null): string {
   return `, a directory with all its content (${plural(entryCount, "entry", "entries")} and everything below them)`;
 }
 
+/** Takes the place of the dialog of a delete that the masters have refused. */
+function UnseenFiles(props: {
+  readonly path: string;
+  readonly tell: Tell;
+  readonly onClose: () => void;
+}) {
+  const { path, tell, onClose } = props;
+  const change = useChange(tell);
+  return (
+    <Confirm
+      title="Nothing was deleted"
+      action="Refresh from store"
+      onCancel={onClose}
+      onConfirm={async (signal) => {
+        await change("refresh", { path, recursive: true }, signal);
+        onClose();
+        tell({
+          mood: "good",
+          text: `${path} shows what its under store has. Look at it, and delete again.`,
+        });
+      }}
+    >
+      <p>
+        The under store has files in <strong class="wrap">{path}</strong> that are not shown here
+        yet.
+      </p>
+    </Confirm>
+  );
+}
+
 function Delete(props: {
   readonly file: Named;
   readonly tell: Tell;
@@ -168,7 +219,9 @@ function Delete(props: {
   useEffect(() => {
     if (file.isDirectory) void entryCountOf(file).then(setEntryCount); // never fails
   }, [file]);
+  const [hasUnseen, setUnseen] = useState(false);
   if (entryCount === "counting") return null;
+  if (hasUnseen) return <UnseenFiles path={path} tell={tell} onClose={onClose} />;
   return (
     <Confirm
       title={`Delete ${file.name}?`}
@@ -177,7 +230,13 @@ function Delete(props: {
       onCancel={onClose}
       onConfirm={async (signal) => {
         // A directory that is called empty may have got files since it was listed.
-        await change("remove", { path, id: file.idText, recursive: (entryCount ?? 0) > 0 }, signal);
+        const fields = { path, id: file.idText, recursive: (entryCount ?? 0) > 0 };
+        try {
+          await change("remove", fields, signal);
+        } catch (error) {
+          if (messageOf(error).includes(NOT_IN_SYNC)) return setUnseen(true);
+          throw error;
+        }
         onClose();
         tell({ mood: "good", text: `${path} is deleted.`, path: parentOf(path) });
       }}

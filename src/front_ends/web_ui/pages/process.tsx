@@ -4,7 +4,7 @@
  */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { LogLevels } from "../../web/api_types.ts";
-import { query, sendJson } from "../api.ts";
+import { LONG_TIMEOUT_MS, query, sendJson } from "../api.ts";
 import {
   Badge,
   Card,
@@ -13,12 +13,13 @@ import {
   Notice,
   Pager,
   Parts,
+  SearchField,
   Table,
   useOutcome,
 } from "../components.tsx";
-import { count, size, time } from "../format.ts";
-import { hrefOf } from "../router.ts";
-import { useAnswer } from "../use_answer.ts";
+import { count, plural, size, time } from "../format.ts";
+import { hrefOf, useParameter } from "../router.ts";
+import { useAnswer, useSettled } from "../use_answer.ts";
 
 export type Kind = "master" | "worker";
 const api = (kind: Kind, name: string) => `/api/v1/${kind}/${name}`;
@@ -35,7 +36,7 @@ export function ConfigurationPage({ kind }: { readonly kind: Kind }) {
     api(kind, "webui_config"),
     false,
   );
-  const [filter, setFilter] = useState("");
+  const [filter, setFilter] = useParameter("filter");
   const [isSetOnly, setSetOnly] = useState(false);
   const words = filter
     .toLowerCase()
@@ -53,15 +54,12 @@ export function ConfigurationPage({ kind }: { readonly kind: Kind }) {
         title={`Properties (${count(rows.length)} of ${count(value?.configuration.length ?? 0)})`}
       >
         <div class="row">
-          <label class="grow">
-            <span class="visually-hidden">Filter</span>
-            <input
-              type="search"
-              placeholder="Filter by name, value or source"
-              value={filter}
-              onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-            />
-          </label>
+          <SearchField
+            label="Filter"
+            placeholder="Filter by name, value or source"
+            value={filter}
+            onValue={setFilter}
+          />
           <label class="check">
             <input
               type="checkbox"
@@ -109,6 +107,9 @@ type LogPage = {
   readonly fileData: string;
   readonly viewingOffset: number;
   readonly sizeBytes: number;
+  /** Only for a search. */
+  readonly matchCount?: number;
+  readonly shownCount?: number;
 };
 
 const TAIL_BYTES = 64 * 1024;
@@ -165,17 +166,16 @@ function LogView({
   readonly offset: number | null;
 }) {
   const range = offset === null ? { offset: TAIL_BYTES, end: "1" } : { offset };
+  const [typed, setTyped] = useParameter("filter");
+  const filter = useSettled(typed);
   const { value, error } = useAnswer<LogPage>(
-    `${api(kind, "webui_logs")}${query({ path: name, length: TAIL_BYTES, ...range })}`,
-    offset === null,
+    `${api(kind, "webui_logs")}${query({ path: name, length: TAIL_BYTES, filter, ...range })}`,
+    offset === null && filter === "",
+    LONG_TIMEOUT_MS,
   );
-  const [filter, setFilter] = useState("");
   const end = useRef<HTMLPreElement>(null);
   const wasShown = useRef(false);
-  const lines = (value?.fileData ?? "")
-    .split("\n")
-    .filter((line) => line.toLowerCase().includes(filter.toLowerCase()));
-  const text = lines.join("\n");
+  const { fileData: text = "", matchCount, shownCount } = value ?? {};
   useEffect(() => {
     const element = end.current;
     if (offset !== null || element === null || text === "") return;
@@ -210,16 +210,18 @@ function LogView({
     >
       {error === null ? null : <Failure error={error} />}
       <div class="row">
-        <label class="grow">
-          <span class="visually-hidden">Filter lines</span>
-          <input
-            type="search"
-            placeholder="Show lines that contain…"
-            value={filter}
-            onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-          />
-        </label>
-        {offset === null ? (
+        <SearchField
+          label="Filter lines"
+          placeholder="Search the whole log…"
+          value={typed}
+          onValue={setTyped}
+        />
+        {matchCount !== undefined ? (
+          <span class="quiet">
+            {plural(matchCount, "line", "lines")}
+            {shownCount === matchCount ? "" : `, the last ${count(shownCount ?? 0)} shown`}
+          </span>
+        ) : offset === null ? (
           <Badge mood="good">follows the end</Badge>
         ) : (
           <a href={hrefOf("logs", { path: name })}>follow the end</a>
@@ -232,7 +234,7 @@ function LogView({
       <Pager
         offset={at}
         limit={TAIL_BYTES}
-        total={value?.sizeBytes ?? 0}
+        total={matchCount === undefined ? (value?.sizeBytes ?? 0) : 0}
         hrefAt={(to) => hrefOf("logs", { path: name, offset: to })}
       />
     </Card>
