@@ -20,6 +20,9 @@ import {
 } from "./ports.ts";
 import { workerIdFromWire } from "./wire_codec.ts";
 
+/** Well within the time limit of a client's call. */
+const LOAD_CHECK_MS = 20_000;
+
 function limitOf(given: QuotaLimit | undefined): { readonly max: number | null } | null {
   if (given === undefined) return null;
   const { max } = given;
@@ -92,7 +95,7 @@ export function quotasService(ports: MasterServicePorts): ServiceTable {
         return { knowsShares: true };
       }),
       leaderUnary(ports, methods.CheckLoad, async ({ path }, context) => {
-        await ports.room.checkLoad(await callOf(ports, context), parsePath(path));
+        await ports.room.checkLoad(await callOf(ports, context), parsePath(path), LOAD_CHECK_MS);
         return {};
       }),
       leaderUnary(ports, methods.GetQuotas, async ({ path }, context) => {

@@ -15,13 +15,12 @@ import { readFileSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
-import type { BlockId } from "../../base/common/ids.ts";
 import type { Timers } from "../../base/world/ports.ts";
 import { withTimeLimit } from "../../base/world/waiting.ts";
 import { ClusterIdentity } from "../../network/proto/gen/rockpool_internal.ts";
 import type { CallOptions, RpcChannel } from "../../network/rpc/channel.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
-import type { FileStatePort, Purpose } from "../store/eviction/file_states.ts";
+import type { FileStatePort } from "../store/eviction/file_states.ts";
 
 export const CLUSTER_FILE = "cluster";
 const CALL_DEADLINE_MS = 5_000;
@@ -178,10 +177,10 @@ export class HomeCluster {
    */
   only(files: FileStatePort, leader: LeaderCalls, timers: Timers): FileStatePort {
     return {
-      ask: async (blockIds: readonly BlockId[], purpose?: Purpose) => {
+      ask: async (blockIds, ...rest) => {
         const unknown = () => blockIds.map(() => "unknown" as const);
         if (!this.#isConfirmed) return unknown();
-        const states = await files.ask(blockIds, purpose);
+        const states = await files.ask(blockIds, ...rest);
         // Masters that were formatted answer before they have asked this worker to register.
         return !states.includes("safe") || (await this.#isOwn(leader, timers)) ? states : unknown();
       },

@@ -11,6 +11,7 @@ import { isRockpoolError, RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import type { Path } from "../../../base/common/path.ts";
 import { formatSize } from "../../../base/common/units.ts";
+import { orTimeout } from "../../../base/world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import type { FileInode } from "../../model/inode.ts";
 import { copiesMin } from "../../model/replication_index.ts";
@@ -70,23 +71,34 @@ export class CacheRoom {
   }
 
   /**
-   * Counts the files up to the first one that cannot be listed. The load itself reports that error,
-   * or waits for the store.
+   * @param listingMaxMs after this time, the files that are listed by then decide
    * @throws RockpoolError FAILED_PRECONDITION
    */
-  async checkLoad(call: Call, top: Path): Promise<void> {
+  async checkLoad(call: Call, top: Path, listingMaxMs?: number): Promise<void> {
     if (this.#shares.capacities().length === 0) return;
     const wanted = new BytesByShare();
+    const counting = this.#countLoad(call, top, wanted);
+    const isWhole = await (listingMaxMs === undefined
+      ? counting
+      : orTimeout(counting, listingMaxMs, this.#parts.world));
+    const refusalBeside = (pinned: BytesByShare) =>
+      this.#loadRefusal(top, wanted, pinned, isWhole ? "needs" : "needs at least");
+    if (refusalBeside(await this.#pinned.recent()) === null) return;
+    const refusal = refusalBeside(await this.#pinned.now());
+    if (refusal !== null) throw refusal;
+  }
+
+  /** @returns false after an error, which the load itself reports or waits out */
+  async #countLoad(call: Call, top: Path, wanted: BytesByShare): Promise<boolean> {
     try {
       for await (const { path, file } of this.#parts.filesAt(call, top))
         if (file.persistence === "PERSISTED" && copiesMin(file) === 0)
           wanted.add(this.#shares.shareAt(path), file.lengthBytes);
+      return true;
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
+      return false;
     }
-    if (this.#loadRefusal(top, wanted, await this.#pinned.recent()) === null) return;
-    const refusal = this.#loadRefusal(top, wanted, await this.#pinned.now());
-    if (refusal !== null) throw refusal;
   }
 
   /** A share may always shrink. @throws RockpoolError FAILED_PRECONDITION */
@@ -144,14 +156,19 @@ export class CacheRoom {
     return null;
   }
 
-  #loadRefusal(path: Path, wanted: BytesByShare, pinned: BytesByShare): RockpoolError | null {
+  #loadRefusal(
+    path: Path,
+    wanted: BytesByShare,
+    pinned: BytesByShare,
+    needs: string,
+  ): RockpoolError | null {
     for (const [id, bytes] of wanted) {
       const share = this.#shareWith(id);
       const roomBytes = share?.bytes ?? this.#unsharedBytes();
       // Workers keep no more of the pinned files than the limit.
       const pinnedBytes = Math.min(pinned.of(id), this.#pinLimitOf(share));
       if (bytes + pinnedBytes <= roomBytes) continue;
-      const figures = `it needs ${formatSize(bytes)}, and there are ${formatSize(roomBytes)}, of which ${formatSize(pinnedBytes)} are pinned`;
+      const figures = `it ${needs} ${formatSize(bytes)}, and there are ${formatSize(roomBytes)}, of which ${formatSize(pinnedBytes)} are pinned`;
       return noRoom(`A load of ${path}`, share, figures, "Load less, unpin files");
     }
     return null;

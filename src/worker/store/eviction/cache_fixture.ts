@@ -3,12 +3,12 @@
  * @module
  */
 import { ignoring } from "../../../base/common/errors.ts";
-import { type BlockId, blockIdOf, containerIdOf, fileIdOf } from "../../../base/common/ids.ts";
+import { blockIdOf, containerIdOf, fileIdOf } from "../../../base/common/ids.ts";
 import type { Timers } from "../../../base/world/ports.ts";
 import type { WriterOptions } from "../block_writer.ts";
 import { Reservations } from "../reservations.ts";
 import { StorageTiers } from "../storage_tiers.ts";
-import type { FileState } from "./file_states.ts";
+import type { FileState, FileStatePort } from "./file_states.ts";
 import { LirsOrder } from "./lirs_order.ts";
 import { SpaceAllocator } from "./space_allocator.ts";
 
@@ -21,7 +21,7 @@ const READ = { isInUfs: true, isOnProbation: true };
 export class TestCache {
   nowMs = 0;
   /** The leader's answer about a written block. */
-  stateOf: (number: number) => FileState = () => "unpinned";
+  stateOf: (number: number) => FileState = () => "safe";
   /** Called after each new block. */
   afterAdd: () => unknown = () => {};
   readonly tiers: StorageTiers;
@@ -40,8 +40,12 @@ export class TestCache {
     };
     const directories = [{ level: 0, mediumType: "MEM", quotaBytes: blockCount }];
     const tiers = new StorageTiers(directories, (cache) => new LirsOrder(cache), clock.monotonicMs);
-    const ask = async (ids: readonly BlockId[]) =>
-      ids.map((id) => this.stateOf(Number(containerIdOf(id))));
+    const ask: FileStatePort["ask"] = async (ids, _purpose, onUnpinned) =>
+      ids.map((id, at) => {
+        const state = this.stateOf(Number(containerIdOf(id)));
+        if (state === "safe") onUnpinned?.(at);
+        return state;
+      });
     this.tiers = tiers;
     this.space = new SpaceAllocator({
       ...{ tiers, clock, timers, name: "MEM", files: { ask } },

@@ -22,20 +22,26 @@ import { UserRights } from "../../../network/proto/gen/rockpool_internal.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";
 
 /**
- * "safe": the block may go unless it is pinned; this never changes. "unpinned": the same, and its
- * file is not pinned at present. "needed": the file is not persisted. "persisting": it is about to
- * be persisted. "writing": it is still being written, and may be persisted after that. "unknown":
- * no master answered.
+ * "safe": the block may go; this never changes. "needed": the file is not persisted. "persisting":
+ * it is about to be persisted. "writing": it is still being written, and may be persisted after
+ * that. "unknown": no master answered.
  */
-export type FileState = "safe" | "unpinned" | "needed" | "persisting" | "writing" | "unknown";
+export type FileState = "safe" | "needed" | "persisting" | "writing" | "unknown";
 
 /** A question for an eviction makes the leader persist the files of staging directories. */
 export type Purpose = "eviction" | "other";
 
 /** Answers the questions of eviction. */
 export interface FileStatePort {
-  /** One answer for each block, in order; never rejects. */
-  ask(blockIds: readonly BlockId[], purpose?: Purpose): Promise<readonly FileState[]>;
+  /**
+   * One answer for each block, in order; never rejects.
+   * @param onUnpinned gets the index of each block whose file is persisted, and not pinned now
+   */
+  ask(
+    blockIds: readonly BlockId[],
+    purpose?: Purpose,
+    onUnpinned?: (at: number) => void,
+  ): Promise<readonly FileState[]>;
 }
 
 /**
@@ -58,7 +64,11 @@ const PARALLEL = 16;
 const REMEMBERED_MAX = 10_000;
 
 /** The blocks of the stored revision are safe; `state` is that of all others. */
-type Answer = { readonly state: FileState; readonly storedRevision: number | null };
+type Answer = {
+  readonly state: FileState;
+  readonly storedRevision: number | null;
+  readonly isUnpinned?: boolean;
+};
 
 const UNKNOWN: Answer = { state: "unknown", storedRevision: null };
 const DELETED: Answer = { state: "safe", storedRevision: SERIAL_MAX };
@@ -93,17 +103,21 @@ export class FileStates implements FileStatePort {
   async ask(
     blockIds: readonly BlockId[],
     purpose: Purpose = "eviction",
+    onUnpinned: (at: number) => void = () => {},
   ): Promise<readonly FileState[]> {
     const fileIds = blockIds.map(fileIdOfBlock);
     const answers = new Map<InodeId, Answer>();
     await forEachLimited(new Set(fileIds), PARALLEL, async (fileId) =>
       answers.set(fileId, await this.#stateOf(fileId, purpose)),
     );
-    return blockIds.map((id) => {
-      const { state, storedRevision } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
-      if (isBlockStored(id, storedRevision)) return isSafe(state) ? state : "safe";
+    return blockIds.map((id, at) => {
+      const { state, storedRevision, isUnpinned } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
+      if (isBlockStored(id, storedRevision)) {
+        if (isUnpinned) onUnpinned(at);
+        return "safe";
+      }
       // A persisted file may have an edit under way.
-      return isSafe(state) ? "writing" : state;
+      return state === "safe" ? "writing" : state;
     });
   }
 
@@ -134,7 +148,7 @@ export class FileStates implements FileStatePort {
         ANSWER_MAX_MS,
         { timers: this.#timers },
       );
-      if (!isSafe(answer.state)) this.#remember(fileId, answer);
+      if (answer.state !== "safe") this.#remember(fileId, answer);
       return answer;
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
@@ -161,7 +175,9 @@ export class FileStates implements FileStatePort {
       if (info === null) continue;
       // Only an answer about this very file counts: another one may have taken its path.
       if (info.fileId !== fileId) return { state: "needed", storedRevision: null };
-      return { state: stateOf(info), storedRevision: storedRevisionIn(info) };
+      const state = stateOf(info);
+      const isUnpinned = state === "safe" && info.pinned === false;
+      return { state, storedRevision: storedRevisionIn(info), isUnpinned };
     }
     return DELETED;
   }
@@ -186,12 +202,8 @@ export class FileStates implements FileStatePort {
   }
 }
 
-export function isSafe(state: FileState): boolean {
-  return state === "safe" || state === "unpinned";
-}
-
-function stateOf({ persistenceState, completed, pinned }: Partial<FileInfo>): FileState {
-  if (persistenceState === "PERSISTED") return pinned === false ? "unpinned" : "safe";
+function stateOf({ persistenceState, completed }: Partial<FileInfo>): FileState {
+  if (persistenceState === "PERSISTED") return "safe";
   if (persistenceState === "TO_BE_PERSISTED") return "persisting";
   return completed === false ? "writing" : "needed";
 }

@@ -55,7 +55,7 @@ test("an open file that cannot overflow displaces the hot set without a wait", a
 
 test("write-back waits for a store that takes its files, and keeps the hot set", async () => {
   const cache = await warmCache();
-  cache.stateOf = (number) => (number - 1000 < cache.nowMs / 100 ? "unpinned" : "persisting");
+  cache.stateOf = (number) => (number - 1000 < cache.nowMs / 100 ? "safe" : "persisting");
   assert.equal(await cache.write(blocks(1000, 500)), 0);
   assert.equal(cache.cachedOf(HOT), 40);
 });

@@ -24,7 +24,7 @@ import { AwaitedFiles } from "./awaited_files.ts";
 import type { Reach } from "./eviction_order.ts";
 import { NO_SPARE_SPACE } from "./extras_first.ts";
 import type { FileState, FileStatePort, Purpose } from "./file_states.ts";
-import { isSafe, NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
+import { NEEDED_TTL_MS, PERSISTING_TTL_MS } from "./file_states.ts";
 import { type Outlook, WaitingWriters } from "./waiting_writers.ts";
 
 /**
@@ -385,7 +385,8 @@ export class SpaceAllocator {
         mayComeFree ||= bytes === null;
       }
       // A wait that has begun goes on while a new leader is being elected.
-      mayComeFree ||= isSafe(state) || state === "persisting" || (state === "unknown" && isWaiting);
+      mayComeFree ||=
+        state === "safe" || state === "persisting" || (state === "unknown" && isWaiting);
     }
     return { mayComeFree, isPersisting, writing, writingBytes, takenBytes };
   }
@@ -442,6 +443,8 @@ export class SpaceSearch {
     const states = await this.#files.ask(
       blocks.map(({ id }) => id),
       purpose,
+      // Output that waited for the next list of pinned files would push out older blocks.
+      (at) => blocks[at] && this.#tiers.endProtection(blocks[at]),
     );
     const nowMs = this.#clock.monotonicMs();
     for (const [at, block] of blocks.entries()) {
@@ -459,13 +462,12 @@ export class SpaceSearch {
  * Notes the state of a block's file. @returns whether the block may be evicted from now on
  */
 function tell(tiers: StorageTiers, block: BlockEntry, state: FileState, nowMs: number): boolean {
-  if (state === "unpinned") tiers.endProtection(block);
-  if (isSafe(state)) tiers.noteExpendable(block, nowMs);
+  if (state === "safe") tiers.noteExpendable(block, nowMs);
   else if (state === "needed") tiers.noteNeeded(block, nowMs);
   // The state will change soon: noted as older, so that the block is asked about again earlier.
   else if (state !== "unknown")
     tiers.noteNeeded(block, nowMs - NEEDED_TTL_MS + PERSISTING_TTL_MS, false);
-  return isSafe(state);
+  return state === "safe";
 }
 
 /** The error for a writer that finds no space. It says what takes the space. */
