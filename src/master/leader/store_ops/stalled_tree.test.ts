@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Latch } from "../../../base/world/waiting.ts";
-import { at, CREATE_DIRECTORY, NO_CHANGE, until } from "../../namespace/master_fixture.ts";
+import { at, CREATE_DIRECTORY, NO_CHANGE, STATUS, until } from "../../namespace/master_fixture.ts";
 import { createMaster, list, root } from "../ufs_fixture.ts";
 
 const STORED = { ...CREATE_DIRECTORY, isPersisted: true };
@@ -35,12 +35,23 @@ async function setUp() {
 }
 
 test("a chmod of the ancestor, which waits for it, holds up nobody", async () => {
-  const { mkdir, chmod, stalled, answer, storeChanges, root: folder } = await setUp();
+  const {
+    mkdir,
+    chmod,
+    stalled,
+    answer,
+    storeChanges,
+    put,
+    fileSystem,
+    root: folder,
+  } = await setUp();
   const calls = [mkdir("/top/a/slow")];
   await stalled();
   calls.push(mkdir("/top/a/slow/inner"), chmod("/top"));
   await until(() => storeChanges.pendingCount === 2);
   await mkdir("/top/b/other");
+  put("top/b/external");
+  await fileSystem.getStatus(root, at("/top/b/external"), { ...STATUS, loadMetadata: "always" });
   answer();
   await Promise.all(calls);
   assert.equal(statSync(join(folder, "top")).mode & 0o777, 0o750);

@@ -148,6 +148,13 @@ function overlapsEarlier(
   return false;
 }
 
+/** Whether an intent waits to set attributes at or above a directory. Its entries need not. */
+function isPassedBy({ state, action }: Pending, directory: string): boolean {
+  return (
+    state === "queued" && action.kind === "setAttributes" && isUfsWithin(action.ufsPath, directory)
+  );
+}
+
 /** The deepest location that holds the paths of all these intents. */
 function commonTreeOf(intents: Iterable<Pending>): string {
   let tree: string | null = null;
@@ -351,7 +358,11 @@ export class UfsIntents {
     if (!this.#leadership.isHeld) throw LEADS_NO_MORE;
     const blocks = minds === "all" ? overlap : covers;
     const ids: number[] = [];
-    for (const one of this.#pending.values()) if (blocks(one.ufsPaths, ufsPaths)) ids.push(one.id);
+    for (const one of this.#pending.values()) {
+      const concerned = (path: string) =>
+        blocks(one.ufsPaths, [path]) && (path === one.ufsPaths[0] || !isPassedBy(one, path));
+      if (ufsPaths.some(concerned)) ids.push(one.id);
+    }
     for (const id of ids) await this.whenResolved(id);
   }
 
@@ -404,9 +415,9 @@ export class UfsIntents {
     );
   }
 
-  /** The locations that pending intents change or have reserved. */
-  *pendingPaths(): Iterable<string> {
-    for (const { ufsPaths } of this.#pending.values()) yield* ufsPaths;
+  /** The locations that pending intents change or reserve, as a directory's entries see them. */
+  *pendingPaths(directory: string): Iterable<string> {
+    for (const one of this.#pending.values()) if (!isPassedBy(one, directory)) yield* one.ufsPaths;
   }
 
   /** Intents that failed at least once, oldest first. */

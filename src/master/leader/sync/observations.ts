@@ -103,7 +103,8 @@ export class Observations {
 
   begin(ufsPath: string, scope: Scope): Observation {
     const observation = new Observation(ufsPath, scope, this.now());
-    for (const reserved of this.#parts.intents.pendingPaths()) observation.noteChange(reserved);
+    for (const reserved of this.#parts.intents.pendingPaths(ufsPath))
+      observation.noteChange(reserved);
     this.#open.add(observation);
     return observation;
   }

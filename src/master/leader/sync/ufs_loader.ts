@@ -14,7 +14,7 @@ import type { DirectoryInode, Inode } from "../../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
-import { isUfsWithin } from "../../model/mount_table.ts";
+import { isUfsWithin, ufsParentOf } from "../../model/mount_table.ts";
 import { SkippedNames } from "../../model/skipped_names.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
@@ -530,7 +530,7 @@ export class UfsLoader {
   #untilReserved(ufsPath: string, sync: () => Promise<void>): Promise<void> {
     const { state, intents } = this.#parts;
     const covers = (reserved: string) => isUfsWithin(reserved, ufsPath);
-    if ([...intents.pendingPaths()].some(covers)) return Promise.resolve();
+    if ([...intents.pendingPaths(ufsParentOf(ufsPath))].some(covers)) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const unsubscribe = state.onStoreChange((change) => {
         if (change.kind === "reserved" && change.ufsPaths.some(covers)) resolve();
