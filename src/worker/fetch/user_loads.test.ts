@@ -28,7 +28,7 @@ function setUp() {
       release();
     });
   };
-  /** @returns the rounds that a stream of so many ranges takes, with as much read-ahead as it gets */
+  /** @returns the rounds that a stream of so many ranges takes, with all read-ahead that it gets */
   const roundsOf = async (user: string, rangeCount: number) => {
     let [roundCount, askedCount] = [0, 0];
     for (; (doneCounts.get(user) ?? 0) < rangeCount; roundCount++) {

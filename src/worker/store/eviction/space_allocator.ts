@@ -370,7 +370,7 @@ export class SpaceAllocator {
     // Nobody has to give way while somebody else still writes, whose file may be persisted then.
     if (this.#writers.holders(nowMs).size > 0)
       for (const id of this.#deps.unfinished()) mayComeFree ||= !waiting.has(fileIdOfBlock(id));
-    for (const [at, state] of (await this.#files.ask(blocks.map(({ id }) => id))).entries()) {
+    for (const [at, state] of (await statesOf(blocks, tiers, this.#files)).entries()) {
       const block = blocks[at];
       if (block === undefined) continue;
       if (tell(tiers, block, state, this.#clock.monotonicMs())) this.noteProgress();
@@ -440,12 +440,7 @@ export class SpaceSearch {
 
   /** Asks about blocks, and notes the answers. */
   async ask(blocks: readonly BlockEntry[], purpose?: Purpose): Promise<void> {
-    const states = await this.#files.ask(
-      blocks.map(({ id }) => id),
-      purpose,
-      // Output that waited for the next list of pinned files would push out older blocks.
-      (at) => blocks[at] && this.#tiers.endProtection(blocks[at]),
-    );
+    const states = await statesOf(blocks, this.#tiers, this.#files, purpose);
     const nowMs = this.#clock.monotonicMs();
     for (const [at, block] of blocks.entries()) {
       const state = states[at] ?? "unknown";
@@ -456,6 +451,17 @@ export class SpaceSearch {
       }
     }
   }
+}
+
+/** Also ends protections: output that awaited the next list of pins would push out hot data. */
+function statesOf(
+  blocks: readonly BlockEntry[],
+  tiers: StorageTiers,
+  files: FileStatePort,
+  purpose?: Purpose,
+) {
+  const ids = blocks.map(({ id }) => id);
+  return files.ask(ids, purpose, (at) => blocks[at] && tiers.endProtection(blocks[at]));
 }
 
 /**
