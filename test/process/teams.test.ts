@@ -72,6 +72,6 @@ test("top and the metrics give the team's hits, and its bytes and requests of th
   );
   assert.match((await cluster.cli("top", "--once")).stdout, /QUOTA +ID +HITS.*\n\/lake\/a +\d+ +6/);
   const url = `http://localhost:${cluster.node("master", 1).webPort}/metrics/prometheus/`;
-  const series = `^Rockpool_DirectoryStoreBytes{directory="(/lake/a|${id})"} ${bytes}$`;
+  const series = `^Rockpool_DirectoryStoreBytes{directory="${id}"} ${bytes}$`;
   assert.match(await (await fetch(url)).text(), new RegExp(series, "m"));
 });

@@ -83,7 +83,8 @@ export function healthFamilies(health: MasterHealth): readonly Family[] {
     ...{ name, help: `${help}, for each directory with a quota` },
     kind: "counter",
     label: "directory",
-    read: () => health.costs().map((one) => [arePathsPublic() ? one.path : one.id, one[cost]]),
+    // Metrics need no login, so they name no path.
+    read: () => health.costs().map((one) => [one.id, one[cost]]),
   });
   return [
     ...COST_FAMILIES.map(byDirectory),
