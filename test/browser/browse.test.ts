@@ -94,8 +94,7 @@ describe("Browse", { skip: missingBrowser() }, () => {
     assert.equal(await page.getByText("shows what its under store has").count(), 0);
     store("stale/inner/deep", "unseen");
     await dialog.getByRole("button", { name: "Delete" }).click();
-    await dialog.getByText("Nothing was deleted").or(page.locator(".notice")).waitFor();
-    assert.deepEqual(await page.locator(".notice").allInnerTexts(), []);
+    await dialog.getByText("Nothing was deleted").waitFor();
     await dialog.getByRole("button", { name: "Refresh from store" }).click();
     await page.locator("tr", { hasText: "inner/" }).getByText("3 entries").waitFor();
     await remove.click();

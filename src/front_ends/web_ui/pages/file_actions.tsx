@@ -173,36 +173,6 @@ function directoryText(entryCount: number | null): string {
   return `, a directory with all its content (${plural(entryCount, "entry", "entries")} and everything below them)`;
 }
 
-/** Takes the place of the dialog of a delete that the masters have refused. */
-function UnseenFiles(props: {
-  readonly path: string;
-  readonly tell: Tell;
-  readonly onClose: () => void;
-}) {
-  const { path, tell, onClose } = props;
-  const change = useChange(tell);
-  return (
-    <Confirm
-      title="Nothing was deleted"
-      action="Refresh from store"
-      onCancel={onClose}
-      onConfirm={async (signal) => {
-        await change("refresh", { path, recursive: true }, signal);
-        onClose();
-        tell({
-          mood: "good",
-          text: `${path} shows what its under store has. Look at it, and delete again.`,
-        });
-      }}
-    >
-      <p>
-        The under store has files in <strong class="wrap">{path}</strong> that are not shown here
-        yet.
-      </p>
-    </Confirm>
-  );
-}
-
 function Delete(props: {
   readonly file: Named;
   readonly tell: Tell;
@@ -221,7 +191,28 @@ function Delete(props: {
   }, [file]);
   const [hasUnseen, setUnseen] = useState(false);
   if (entryCount === "counting") return null;
-  if (hasUnseen) return <UnseenFiles path={path} tell={tell} onClose={onClose} />;
+  // The same dialog goes on with another question.
+  if (hasUnseen)
+    return (
+      <Confirm
+        title="Nothing was deleted"
+        action="Refresh from store"
+        onCancel={onClose}
+        onConfirm={async (signal) => {
+          await change("refresh", { path, recursive: true }, signal);
+          onClose();
+          tell({
+            mood: "good",
+            text: `${path} shows what its under store has. Look at it, and delete again.`,
+          });
+        }}
+      >
+        <p>
+          The under store has files in <strong class="wrap">{path}</strong> that are not shown here
+          yet.
+        </p>
+      </Confirm>
+    );
   return (
     <Confirm
       title={`Delete ${file.name}?`}
