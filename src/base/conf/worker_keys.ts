@@ -88,7 +88,7 @@ export const WorkerKeys = {
     "LIRSAnnotator",
     {
       scope: "WORKER",
-      doc: "Which blocks are evicted first: those read only once (LIRS), the least recently used, or by recency and frequency",
+      doc: "Which blocks are evicted first: those only written or read once (LIRS), the least recently used, or by recency and frequency",
     },
   ),
   fetchMemory: keySpec("rockpool.worker.fetch.memory", BUFFER_MEMORY, "256MB", {

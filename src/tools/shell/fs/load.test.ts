@@ -40,7 +40,10 @@ test("load reports files in order, directories after their content, and failures
   const open = await files.createFile("/d/open");
   await assert.rejects(load("/d"), (error) => {
     assert.ok(error instanceof PartialFailure);
-    assert.match(error.message, /^\/d\/bad\/lost: Block \d+ of \/d\/bad\/lost is on no worker/);
+    assert.match(
+      error.message,
+      /^\/d\/bad\/lost: Block \d+ of \/d\/bad\/lost is lost: no worker has it/,
+    );
     assert.equal(error.message.split("\n").length, 1);
     return true;
   });
