@@ -177,6 +177,16 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
     },
   },
 
+  /** After an interrupted rename, a copy that only its metadata identifies gets a new version. */
+  renewedCopy: {
+    excuses: ({ rule, path, content }, { calls, faults, settled, renamesByCopy }) =>
+      rule === "stable" &&
+      renamesByCopy &&
+      faults.length > 0 &&
+      content === contentAt(settled, path) &&
+      calls.some((call) => call.kind === "rename" && isWithin(path, call.to)),
+  },
+
   /** An edit, a link or a mount's file stays queued if the store refuses it. */
   failedUpload: {
     effects: (history) =>
