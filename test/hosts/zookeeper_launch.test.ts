@@ -4,7 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { HadoopShell, javaToolchain } from "../interop/java_client.ts";
@@ -80,6 +80,18 @@ describe("a cluster with ZooKeeper on several hosts", { skip: skipReason() }, ()
     const put = await shell.fs("-put", local, "alluxio:///bytes");
     assert.equal(put.exit, 0, put.stderr);
     assert.equal(await run("m2", "fs", "cat", "/bytes"), "some bytes");
+  });
+
+  test("a rotation needs no restart, and shuts out the holder of the old key", async () => {
+    const keyOf = (name: string) => hosts.path(name, "conf/security/secrets.key");
+    const old = readFileSync(keyOf("w1"), "utf8");
+    await run("m1", "security", "key", "--rotate");
+    assert.equal(await run("w1", "fs", "cat", "/bytes"), "some bytes");
+    writeFileSync(keyOf("w1"), old);
+    const { stdout, stderr } = await hosts.alluxio("w1", "fs", "ls", "/");
+    assert.match(stdout + stderr, /cluster key/);
+    await run("m1", "security", "key");
+    assert.equal(readFileSync(keyOf("w1"), "utf8"), readFileSync(keyOf("m1"), "utf8"));
   });
 
   test("S1-3 it follows to the next leader", async () => {

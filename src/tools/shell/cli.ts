@@ -208,7 +208,7 @@ export function commandGroups(parts: ShellParts): Groups {
     ],
     security: [
       [
-        ["init", "renew", "ca", "show"],
+        ["key", "init", "renew", "ca", "show"],
         async () =>
           (await import("./hosts/security.ts")).securityCommands(parts.processes.mainScript),
       ],
