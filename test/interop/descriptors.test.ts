@@ -196,6 +196,8 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.sasl.SaslMessage 1050 groups optional string -",
   "field alluxio.grpc.sasl.SaslMessage 1051 instanceId optional string -",
   "field alluxio.grpc.sasl.SaslMessage 1052 version optional string -",
+  "field alluxio.grpc.sasl.SaslMessage 1053 scram optional string -",
+  "field alluxio.grpc.sasl.SaslMessage 1054 isUpgrading optional bool -",
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
   "field alluxio.grpc.file.UnmountPOptions 1000 unchecked optional bool -",
