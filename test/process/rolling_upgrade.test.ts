@@ -6,7 +6,7 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
@@ -96,6 +96,7 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     const xattr = new Map([["user.colour", Buffer.from("blue")]]);
     await oldFiles.setAttribute("/before/CACHE_THROUGH", { mode: 0o640, isPinned: true, xattr });
     await run("fs", "quota", "set", "--files", "1", "/before");
+    chmodSync(cluster.dir, 0o755); // else the upgrade closes the mount point, too
     mkdirSync(join(cluster.dir, "second"));
     const properties = new Map([
       ["s3a.accessKeyId", "id"],
