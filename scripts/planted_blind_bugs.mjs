@@ -109,8 +109,8 @@ export const BLIND_BUGS = [
     name: "editedBlocksCountAsStored",
     area: "eviction",
     file: "src/worker/store/eviction/file_states.ts",
-    find: "if (isBlockStored(id, storedRevision)) return",
-    replace: "if (storedRevision !== null) return",
+    find: "if (isBlockStored(id, storedRevision)) {",
+    replace: "if (storedRevision !== null) {",
     effect:
       "Under cache pressure, blocks appended or patched onto a stored file are evicted before their upload, and the edit is lost.",
   },
@@ -126,8 +126,8 @@ export const BLIND_BUGS = [
     name: "unpinnedBlocksNeverEvictable",
     area: "eviction",
     file: "src/worker/store/storage_tiers.ts",
-    find: "this.#unpark(entry);\n      this.#idle.add(entry);",
-    replace: "this.#unpark(entry);",
+    find: "this.#parked.delete(entry);\n      this.#idle.add(entry);",
+    replace: "this.#parked.delete(entry);",
     effect:
       "Blocks that were pinned or awaited persistence while the cache was full stay unevictable afterwards, so writes fail for lack of room.",
   },

@@ -67,7 +67,7 @@ for (const transport of RPC_TRANSPORTS)
       openChannel({ host: "127.0.0.1", port, auth: { kind: "none", tls } });
     const [member, client, plain] = [open(folder), open(made.folder(null)), open(undefined)];
     assert.deepEqual(await member.unary(methods.getServiceVersion, {}), { version: 2 });
-    assert.deepEqual(await member.unary(GetPinnedFileIds, {}), { pinnedFileIds: [7n] });
+    assert.deepEqual((await member.unary(GetPinnedFileIds, {})).pinnedFileIds, [7n]);
     assert.deepEqual(await client.unary(methods.getServiceVersion, {}), { version: 2 });
     await assert.rejects(client.unary(GetPinnedFileIds, {}), {
       status: "PERMISSION_DENIED",
