@@ -5,6 +5,8 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -37,6 +39,7 @@ for (const { name, missing, isRequired, start } of kinds) {
     let store: JournalStore;
     let zookeeper: ZooKeeperServers;
     let cluster: LocalCluster;
+    let root = "";
     const startCluster = (masters: number) =>
       LocalCluster.start({
         masters,
@@ -46,10 +49,12 @@ for (const { name, missing, isRequired, start } of kinds) {
           `alluxio.zookeeper.address=${zookeeper.connectString}`,
           `alluxio.zookeeper.session.timeout=${SESSION_MS}ms`,
           `alluxio.master.journal.folder=${store.uri}`,
+          `alluxio.master.mount.table.root.ufs=${root}`,
           ...store.definitions,
         ],
       });
     before(async () => {
+      root = mkdtempSync(join(tmpdir(), "rockpool-root-"));
       zookeeper = await ZooKeeperServers.start(1);
       store = await start();
       cluster = await startCluster(3);
@@ -58,6 +63,7 @@ for (const { name, missing, isRequired, start } of kinds) {
       await cluster?.stop();
       await store?.stop();
       await zookeeper?.stop();
+      rmSync(root, { recursive: true, force: true });
     });
 
     async function writing(path: string, body: (writer: OwnWriter) => Promise<void>) {
