@@ -447,7 +447,10 @@ function optionsFor(
     masters: masters.map(({ port }) => ({ host: "127.0.0.1", port })),
     credentials: { kind: "simple", user: "worker" },
     authentication: {
-      admission: admitAs("owner"),
+      admission: {
+        ...admitAs("owner"),
+        verify: async ({ from }) => ({ proof: from.trust === "encrypted" ? "user" : "owner" }),
+      },
       impersonation: new Map(),
       groupsOf: async () => [],
       staleMs: 1e9,

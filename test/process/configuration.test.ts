@@ -118,6 +118,7 @@ describe("configuration of a cluster", () => {
       /Lost Workers: 1/.test(ok(await cluster.cli("fsadmin", "report"))),
     );
     cluster.kill("worker", 2, "SIGCONT");
+    ok(await cluster.cli("fs", "rm", "/updated"));
     for (const number of [1, 2, 3]) {
       const rpc = `localhost:${cluster.node("master", number).rpcPort}`;
       assert.match(cluster.log("master", number), /configurationUpdated/, rpc);

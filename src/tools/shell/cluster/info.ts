@@ -11,7 +11,7 @@ import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type Command, type CommandTable, notSupported } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, sayError } from "../core/console.ts";
-import { FORMAT, print } from "../core/output.ts";
+import { FORMAT, formatOf, print } from "../core/output.ts";
 import type { Session } from "../core/session.ts";
 import { healthIfOffered, healthLines } from "./health.ts";
 import {
@@ -104,6 +104,7 @@ async function summary(session: Session, given: ParsedArguments): Promise<void> 
     ],
     () => ({ ...summaryJson(info, workers, unfinished), health }),
   );
+  if (formatOf(given) !== "text") return;
   // Not on standard output, which people save and pass on.
   const { tls, securityDir } = connectionSecurity(session.configuration);
   const scheme = tls === undefined ? "http" : "https";
