@@ -6,11 +6,11 @@
  * @module
  */
 
-import { hkdfSync } from "node:crypto";
-import { accessSync, constants, existsSync } from "node:fs";
+import { hkdfSync, randomUUID } from "node:crypto";
+import { accessSync, constants, existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeFolder } from "../../base/world/folders.ts";
-import { replaceFile } from "../../base/world/replace_file.ts";
+import { codeOf } from "../../base/common/errors.ts";
+import { makeFolder, syncNames } from "../../base/world/folders.ts";
 import { WatchedFile } from "../../base/world/watched_file.ts";
 import { newKeyFile, parseKeyFile, SECRETS_FILE, type SealingKey } from "./sealed_options.ts";
 
@@ -58,10 +58,19 @@ export function makeKeyFolder(folder: string): void {
   makeFolder(folder, `the cluster key (${key})`, `Set ${key} to a folder that this user may make`);
 }
 
-/** Generates a key, unless the folder has the file. */
+/** Generates a key, unless the folder has the file. Of several processes, the first one wins. */
 export function ensureClusterKey(folder: string): void {
   const path = join(folder, SECRETS_FILE);
   if (existsSync(path)) return;
   makeKeyFolder(folder);
-  replaceFile(path, newKeyFile(), 0o600);
+  const own = `${path}.${randomUUID()}`;
+  try {
+    writeFileSync(own, newKeyFile(), { flag: "wx", mode: 0o600, flush: true });
+    linkSync(own, path);
+  } catch (error) {
+    if (codeOf(error) !== "EEXIST") throw error;
+  } finally {
+    rmSync(own, { force: true });
+  }
+  syncNames(folder);
 }
