@@ -73,7 +73,7 @@ describe("a move of a real Alluxio", { skip: why }, () => {
   async function install(name: string): Promise<Installation> {
     const rockpool = new Installation(join(folder, name));
     installations.push(rockpool);
-    await rockpool.configure(alluxio.site);
+    await rockpool.configure({ ...alluxio.site, "rockpool.security.trusted.hosts": "127.0.0.1" });
     const { exit, text } = await rockpool.command("migrate", "check");
     assert.notEqual(exit, 0, "the journal needs a folder of its own");
     assert.ok((await rockpool.edit(text)) > 0, text);
