@@ -83,7 +83,11 @@ export class Handover {
 
   /** Follows the membership until `stop`. */
   async run(): Promise<void> {
-    const { members, isDecommissioned } = this.#deps;
+    const { members, store, isDecommissioned } = this.#deps;
+    // Whoever joins after the first block is a newcomer, also before the next poll.
+    const unsubscribe = store.onChange(() => {
+      if (this.#served === null && store.blockCount === 1) this.#idle.wake();
+    });
     for (let pollMs = FIRST_POLL_MS; !this.#isStopping; pollMs = Math.min(2 * pollMs, POLL_MS)) {
       await members.refresh();
       if (members.list.some(({ isSelf }) => isSelf)) pollMs = POLL_MS;
@@ -93,6 +97,7 @@ export class Handover {
         pollMs < POLL_MS ? pollMs : Math.max(POLL_MS, listTtlMs(members.list.length)),
       );
     }
+    unsubscribe();
   }
 
   /** Call when this worker was decommissioned or enabled. */
