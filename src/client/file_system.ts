@@ -68,11 +68,13 @@ import type {
 } from "./options.ts";
 import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
 import { Posix } from "./posix.ts";
+import { LocalFile } from "./read/block_loan.ts";
 import { ChunkSize } from "./read/chunk_size.ts";
 import { BatchLoader } from "./read/load_batch.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
-import { type Hint, prefetch } from "./read/prefetch.ts";
+import { prefetch } from "./read/prefetch.ts";
+import type { Hint } from "./read/read_patterns.ts";
 import { SaturationReport } from "./saturation_report.ts";
 import type { Guard } from "./session/guard.ts";
 import { Sessions } from "./session/sessions.ts";
@@ -503,6 +505,11 @@ export class FileSystem {
   /** Opens a file whose status the caller has. The caller must have checked the permission. */
   openKnown(status: FileStatus, readType?: ReadType): OpenedFile {
     return new OpenedFile(this.#context, status, readType);
+  }
+
+  /** @internal Null unless the file is one whole block on this host. */
+  localFile(status: FileStatus): LocalFile | null {
+    return LocalFile.of(this.#context, status);
   }
 
   /** Reads a file as a stream. */

@@ -241,6 +241,8 @@ class MountDaemon implements Daemon {
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       streams: configuration.get(MountKeys.streams),
+      // The kernel takes backing files only from root.
+      passthrough: process.geteuid?.() === 0 ? this.#passthrough() : undefined,
       memoryBytes: dataPlane().pool.capacityBytes,
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
@@ -252,6 +254,16 @@ class MountDaemon implements Daemon {
         sessionExpired: "warn",
         requestFailed: "warn",
       }),
+    };
+  }
+
+  #passthrough(): MountParts["passthrough"] {
+    return {
+      isForAll: this.#context.configuration.get(MountKeys.passesAllThrough),
+      kernel: {
+        openBacking: (descriptor) => this.#mounted?.device.openBacking(descriptor) ?? null,
+        closeBacking: (id) => this.#mounted?.device.closeBacking(id),
+      },
     };
   }
 

@@ -183,6 +183,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal((await epoch(fresh(), [7])).requests, 1);
     const { requests } = await epoch(fresh(), SHUFFLED.slice(0, 50));
     assert.ok(requests > 50 && requests <= 100, `${requests} requests`);
+    atMost((await epoch(fresh(), SHUFFLED.slice(0, COUNT / 3))).requests, (2 * COUNT) / 3 + 5);
   });
 
   test("a walk takes one call for a directory, and leaves those beyond its end unlisted", async () => {
@@ -202,7 +203,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal(names.at(-1), "new");
   });
 
-  test("an open fetches a footer only after one was read, and still finds a new version", async () => {
+  test("an open fetches the header or footer that the last file had read, and finds a new version", async () => {
     const content = randomBytes(4 * MiB);
     const path = (await data.copies(content, 6))();
     await readdir(mounted.at(path));
@@ -218,11 +219,34 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal((await use(0, 0)).ofOpen, 1);
     const bytes = content.subarray(footerAt);
     assert.deepEqual(await use(1, footerAt), { ofOpen: 1, ofRead: 1, bytes });
-    assert.deepEqual(await use(2, footerAt), { ofOpen: 2, ofRead: 0, bytes });
+    assert.deepEqual(await use(2, footerAt), { ofOpen: 1, ofRead: 0, bytes });
     const changed = randomBytes(content.length);
     await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/3`, changed);
     assert.deepEqual((await use(3, footerAt)).bytes, changed.subarray(footerAt));
-    assert.deepEqual([(await use(4, null)).ofOpen, (await use(5, null)).ofOpen], [2, 1]);
+    assert.equal((await use(4, 0)).ofRead, 1);
+    const header = content.subarray(0, 16_384);
+    assert.deepEqual(await use(5, 0), { ofOpen: 1, ofRead: 0, bytes: header });
+  });
+
+  test("a file of 8 MiB costs one request once whole files are read, and a header stays small", async () => {
+    const content = randomBytes(8 * MiB);
+    const path = (await data.copies(content, 16))();
+    await readdir(mounted.at(path));
+    const costOf = async (names: readonly number[], read: (file: string) => Promise<unknown>) => {
+      await store.takeCounts();
+      for (const name of names) await read(mounted.at(`${path}/${name}`));
+      return store.takeCounts();
+    };
+    const whole = async (file: string) => assert.ok(content.equals(await readFile(file)));
+    const header = async (name: string) => {
+      await using file = await open(name);
+      assert.deepEqual((await file.read(Buffer.alloc(8))).buffer, content.subarray(0, 8));
+    };
+    await costOf([0], whole);
+    // One slow request may be hedged.
+    atMost((await costOf([1, 2, 3, 4, 5, 6, 7, 8], whole)).requests, 9);
+    await costOf([9], header);
+    atMost((await costOf([10, 11, 12, 13, 14, 15], header)).bytes, 6 * 70_000);
   });
 
   test("fs load makes one call for 20 files, and fetches each once", async () => {

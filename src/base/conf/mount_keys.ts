@@ -55,6 +55,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "Files of 64 MiB or more that are opened only for reading bypass the kernel's page cache, and direct I/O is asynchronous",
   }),
+  passesAllThrough: keySpec("rockpool.mount.passthrough.all", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "The kernel also reads files of one block directly from disks, without checksums, and those of writable stores, whose open readers then see no later change",
+  }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",
     doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",

@@ -20,6 +20,8 @@ export type Libc = {
    * @returns false when that is not possible, for whatever reason
    */
   readCached(descriptor: number, into: Uint8Array, positionBytes: number): boolean;
+  /** @returns the call's result, or the negated errno */
+  ioctl(descriptor: number, request: number, argument: Uint32Array): number;
 };
 
 /** Null until `loadLibc` has succeeded on this thread. */
@@ -39,6 +41,7 @@ function bind(koffi: typeof Koffi): Libc {
   const pageBytes: number = library.func("int getpagesize()")();
   const madvise = library.func("int madvise(void *address, size_t length, int advice)");
   const fcntl = library.func("int fcntl(int fd, int command, long flags)");
+  const ioctl = library.func("int ioctl(int fd, unsigned long request, void *argument)");
   const cachestat = library.func("long syscall(long, long fd, void *range, void *stat, long)");
   const preadv2 = ifPresent(() =>
     library.func("long preadv2(int fd, void *iov, int, long at, int)"),
@@ -61,6 +64,10 @@ function bind(koffi: typeof Koffi): Libc {
       const lengthBytes = pages.length - (pages.length % pageBytes);
       // It fails for locked memory, which then stays.
       if (lengthBytes > 0) madvise(pages, lengthBytes, MADV_DONTNEED);
+    },
+    ioctl(descriptor, request, argument) {
+      const result: number = ioctl(descriptor, request, argument);
+      return result < 0 ? -koffi.errno() : result;
     },
     async trimHeaps() {
       await trim?.(0);

@@ -95,11 +95,12 @@ function windowCount(): number {
   return Math.max(1, Math.min(SENDING_AHEAD_MAX, fitCount));
 }
 
-type BlockReadOptions = {
+export type BlockReadOptions = {
   readonly readType: ReadType;
   readonly signal: Signal;
   /** Whether the reader may stop taking chunks for any time. */
   readonly mayPause: boolean;
+  readonly isScan?: boolean | undefined;
 };
 
 /**
@@ -385,6 +386,7 @@ export class BlockReader {
       routing,
       sourceId,
       suspectsDamage: this.#suspectsDamage,
+      isScan: this.#options.isScan,
     };
   }
 

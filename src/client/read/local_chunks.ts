@@ -3,14 +3,14 @@
  * @module
  */
 
-import { RockpoolError } from "../../base/common/errors.ts";
 import type { WorkerNetAddress } from "../../base/common/file_facts.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import { within } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import { BlockWorker } from "../../network/proto/gen/block_worker.ts";
 import type { BlockRequest, ChunkStream } from "../../network/rpc/block_chunks.ts";
 import type { ClientContext } from "../context.ts";
+import { borrow } from "./block_loan.ts";
 
 export class LocalChunks implements ChunkStream {
   readonly #aborter = new AbortController();
@@ -33,23 +33,17 @@ export class LocalChunks implements ChunkStream {
 const CLOSED = new Error("the read has ended");
 
 async function* readFromDisk(
-  { localBlocks, timeouts, workerPort }: ClientContext,
+  context: ClientContext,
   address: WorkerNetAddress,
   { blockId = 0n, offset, length, promote }: BlockRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Payload, void, undefined> {
-  const call = await workerPort.bidi(address, BlockWorker.methods.OpenLocalBlock, signal);
-  try {
-    call.send({ blockId, promote, length });
-    const { path, isInMemory } = (await call.responses.next()).value ?? {};
-    if (path === undefined || localBlocks === undefined)
-      throw new RockpoolError("UNAVAILABLE", `The worker names no file of block ${blockId}`);
-    const range = { blockId, startBytes: offset, lengthBytes: length, reusesMemory: true };
-    for await (const bytes of localBlocks.read(path, { ...range, isInMemory }))
-      yield dataPlane().pool.keep(bytes);
-    call.end();
-    await within(call.responses.next(), timeouts.streamStallMs, `Closing block ${blockId}`);
-  } finally {
-    call.cancel();
-  }
+  const { localBlocks, timeouts } = context;
+  invariant(localBlocks !== undefined, "only a client that can read block files borrows one");
+  using loan = await borrow(context, address, { blockId, promote, length }, signal);
+  const range = { blockId, startBytes: offset, lengthBytes: length, reusesMemory: true };
+  for await (const bytes of localBlocks.read(loan.path, { ...range, isInMemory: loan.isInMemory }))
+    yield dataPlane().pool.keep(bytes);
+  loan.end();
+  await within(loan.ended(), timeouts.streamStallMs, `Closing block ${blockId}`);
 }

@@ -13,7 +13,7 @@ import { checkedRange } from "../checked_options.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
-import { BlockReader } from "./block_read.ts";
+import { BlockReader, type BlockReadOptions } from "./block_read.ts";
 import { BlockSequence, type ReaderAt } from "./block_sequence.ts";
 import type { Chunks } from "./buffered_chunks.ts";
 
@@ -33,6 +33,8 @@ export type ReadRange = {
 type RangeAt = ReadRange & {
   /** With the last byte. A worker ends its stream only when it has cached what it has fetched. */
   readonly endsEarly?: boolean;
+  /** The file is one of many that are read whole, so it is fetched by few, long requests. */
+  readonly isScan?: boolean;
 };
 
 /** A checked range within the version that is read. */
@@ -131,7 +133,7 @@ export class OpenedFile {
   }
 
   /** @internal As `chunks`, in buffers of the pool. The consumer releases each. */
-  async *payloads(range: ReadRange = {}): Chunks {
+  async *payloads(range: RangeAt = {}): Chunks {
     const { startBytes = 0, lengthBytes, signal = null } = range;
     const isWhole = startBytes === 0 && lengthBytes === undefined;
     try {
@@ -148,12 +150,12 @@ export class OpenedFile {
     }
   }
 
-  async *#given({ status, start, end }: Bounds, range: ReadRange, mayPause = true): Chunks {
-    const { signal = null } = range;
+  async *#given({ status, start, end }: Bounds, range: RangeAt, mayPause = true): Chunks {
+    const { signal = null, isScan } = range;
     if (start >= end) return;
     throwIfAborted(signal);
     this.#readType ??= await this.#context.readTypeAt(status.path, signal);
-    const how = { readType: this.#readType, mayPause };
+    const how = { readType: this.#readType, mayPause, isScan };
     const readerAt: ReaderAt = (at, signal) => this.#blockAt(status, at, end, { signal, ...how });
     const isInOneBlock = (start % status.blockSizeBytes) + (end - start) <= status.blockSizeBytes;
     const chunks = isInOneBlock
@@ -242,12 +244,7 @@ export class OpenedFile {
     return { status, start, end: Math.min(start + lengthBytes, status.lengthBytes) };
   }
 
-  #blockAt(
-    status: FileStatus,
-    at: number,
-    end: number,
-    how: { readonly signal: Signal; readonly mayPause: boolean; readonly readType: ReadType },
-  ) {
+  #blockAt(status: FileStatus, at: number, end: number, how: BlockReadOptions) {
     const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = status;
     const index = Math.floor(at / blockSizeBytes);
     const block = blocks[index];

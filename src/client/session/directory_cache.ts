@@ -17,7 +17,7 @@ import { AWAITED_CHILDREN_MAX, CALLS_PER_PAGE } from "../../base/common/renewal_
 import { TransientMap } from "../../base/common/transient_map.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
-import { type Hint, NO_HINT } from "../read/prefetch.ts";
+import { type Hint, NO_HINT } from "../read/read_patterns.ts";
 import { DirectoryLease } from "./directory_lease.ts";
 import type { Announcement } from "./guard.ts";
 import type { LeasedPage } from "./leased_page.ts";

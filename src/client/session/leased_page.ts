@@ -14,7 +14,7 @@ import {
 } from "../../network/proto/gen/sessions.ts";
 import { fileStatusOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";
-import { PrefetchPlan } from "../read/prefetch.ts";
+import { PrefetchPlan } from "../read/read_patterns.ts";
 import { USED_SHARE, type Watch } from "./session.ts";
 
 /** Estimates of the memory beside the rows. */

@@ -11,6 +11,7 @@ import type { UserClients } from "../../client/user_clients.ts";
 import { lengthOfAll, Payload } from "../../data_plane/payload.ts";
 import { Cluster } from "./cluster.ts";
 import { OpenFiles } from "./files/open_files.ts";
+import { Passthrough, type PassthroughOptions } from "./files/passthrough.ts";
 import { ReadBudgets } from "./files/read_budget.ts";
 import type { Spool } from "./files/scratch.ts";
 import type { Accounts } from "./host/accounts.ts";
@@ -81,6 +82,8 @@ export type MountParts = {
   /** Other hosts see a slowly growing file after this time; default: 5 s. */
   readonly commitIntervalMs?: number;
   readonly streams?: boolean;
+  /** Left out: all reads come as requests. */
+  readonly passthrough?: PassthroughOptions | undefined;
   /** The process's budget for buffers. */
   readonly memoryBytes?: number;
   readonly session: { readonly label: string; readonly timeoutMs: number };
@@ -123,7 +126,7 @@ const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
 
 export class MountedFiles {
   readonly #view: View;
-  readonly #streams: boolean;
+  readonly #abilities: { readonly streams: boolean; readonly hasPassthrough: boolean };
   readonly #files: OpenFiles;
   readonly #tree: Tree;
   readonly #directories: Directories;
@@ -163,7 +166,8 @@ export class MountedFiles {
     const kernel = nodes.watching(parts.kernel);
     const view = new View(cluster, nodes, this.#retries, accounts, kernel, parts);
     this.#view = view;
-    this.#streams = parts.streams === true;
+    const { streams = false, passthrough } = parts;
+    this.#abilities = { streams, hasPassthrough: passthrough !== undefined };
     this.#files = new OpenFiles(
       {
         view,
@@ -172,7 +176,8 @@ export class MountedFiles {
         recorder,
         commitIntervalMs,
         readBudgets: new ReadBudgets(parts.memoryBytes),
-        streams: this.#streams,
+        streams,
+        passthrough: passthrough === undefined ? null : new Passthrough(passthrough),
       },
       (path, error) => onEvent({ kind: "writeLost", path, error }),
     );
@@ -262,7 +267,7 @@ export class MountedFiles {
         return initAnswer(
           unique,
           Math.max(operation.readaheadBytes, READAHEAD_BYTES),
-          this.#streams,
+          this.#abilities,
         );
       case "read":
         return files.read(operation);
@@ -406,9 +411,9 @@ export class MountedFiles {
   }
 
   async #open(actor: Actor, node: Node, request: OperationOf<"open">): Promise<Answer> {
-    const { handle, flags } = await this.#files.open(actor, node, request.flags);
+    const { handle, flags, backingId } = await this.#files.open(actor, node, request.flags);
     const undo = () => this.#inBackground("open", this.#files.cancelOpen(handle));
-    return { header: openedAnswer(actor.unique, handle, flags), undo };
+    return { header: openedAnswer(actor.unique, handle, flags, backingId), undo };
   }
 
   async #create(actor: Actor, parent: Node, request: OperationOf<"create">): Promise<Answer> {

@@ -35,7 +35,7 @@ export const readBlockCall: MethodShape<ReadRequest, ChunkResponse, ReadMessageI
     ...ReadBlock.request,
     encode: (request: ReadMessageInit) => {
       const parts = [ReadRequest.encode(request), OURS];
-      if (request.routing !== undefined || request.suspectsDamage === true)
+      if (request.routing !== undefined || request.suspectsDamage || request.isScan)
         parts.push(ReadRequestExtra.encode(request));
       return Buffer.concat(parts);
     },

@@ -58,6 +58,8 @@ export type Demand = Span & {
   readonly promisedBytes: number;
   /** Start of its request. */
   readonly firstBytes: number;
+  /** Its job reads whole files, so the ranges need not begin short. */
+  readonly isScan?: boolean;
 };
 
 /** Ranges begin before `untilBytes` and end by `limitBytes`, which are positions of the file. */
@@ -270,10 +272,25 @@ export class Fetcher {
    * Bytes from the store are served when their range is complete, so the rest of a long chunk is
    * read ahead on other connections. Those from a peer are served as they arrive.
    */
-  #firstRangeFor(block: ColdBlock, { startBytes, endBytes, promisedBytes }: Demand): Span {
+  #firstRangeFor(block: ColdBlock, demand: Demand): Span {
+    const { startBytes, endBytes, promisedBytes } = demand;
     const chunkEnd = Math.min(endBytes, startBytes + CHUNK_BYTES);
-    const relayedEnd = Math.min(promisedBytes, startBytes + this.#relayedRangeBytesOf(block));
-    return this.#rangeFor(block, { startBytes, endBytes: Math.max(chunkEnd, relayedEnd) });
+    const longBytes = Math.max(this.#relayedRangeBytesOf(block), this.#scanBytesOf(block, demand));
+    const longEnd = Math.min(promisedBytes, startBytes + longBytes);
+    return this.#rangeFor(block, { startBytes, endBytes: Math.max(chunkEnd, longEnd) });
+  }
+
+  /** The length of a scan's ranges; 0 for other reads. */
+  #scanBytesOf(block: ColdBlock, { isScan }: Demand): number {
+    if (isScan !== true) return 0;
+    return Math.min(this.#rangeBytesMax, powerOfTwoUpTo(this.#totalWindowOf(block)));
+  }
+
+  /** The bytes that all files together may read ahead. */
+  #totalWindowOf({ isCached }: ColdBlock): number {
+    const { limits, store } = this.#deps;
+    const cacheBytes = isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
+    return Math.min(limits.memoryBytes / 2, cacheBytes);
   }
 
   /** A small file is fetched whole, whichever part of it is read. */
@@ -317,16 +334,19 @@ export class Fetcher {
   }
 
   /** Moves a run past a read, and tops up its window. */
-  #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
-    const { limits, store, nextOf, clock, sources } = this.#deps;
+  #follow(run: Run, block: ColdBlock, served: Demand): void {
+    const { nextOf, clock, sources } = this.#deps;
+    const { endBytes, promisedBytes } = served;
     const fileId = fileIdOfBlock(block.id);
     this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
     const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
     if (wantedBytes <= 0) return;
-    const cacheBytes = block.isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
-    const totalBytes = Math.min(limits.memoryBytes / 2, cacheBytes);
+    const totalBytes = this.#totalWindowOf(block);
     run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
-    const longBytesMax = this.#longRangeBytesOf(run, block, wantedBytes, totalBytes);
+    const longBytesMax = Math.max(
+      this.#longRangeBytesOf(run, block, wantedBytes, totalBytes),
+      this.#scanBytesOf(block, served),
+    );
     const windowBytes = this.#readAhead.shareOf(
       fileId,
       Math.max(wantedBytes, longBytesMax),

@@ -30,7 +30,13 @@ export function demandOf(
   const isExact =
     range.endBytes < block.lengthBytes || (range.startBytes === 0 && !range.isOfAlluxio);
   const promisedBytes = isExact ? Math.min(range.endBytes, block.lengthBytes) : 0;
-  return { startBytes, endBytes, promisedBytes, firstBytes: range.startBytes };
+  return {
+    startBytes,
+    endBytes,
+    promisedBytes,
+    firstBytes: range.startBytes,
+    isScan: range.isScan,
+  };
 }
 
 export function isOfPeer({ routing }: BlockRange): boolean {

@@ -71,6 +71,7 @@ function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
     wantsChecksums,
     // Checksums that are computed for a part of a page would cover up its damage.
     isVerifiedByReader: wantsChecksums && !request.suspectsDamage && chunkBytes % PAGE_BYTES === 0,
+    isScan: request.isScan === true,
     ufs: request.openUfsBlockOptions ?? null,
     routing: request.routing ?? Routing.DIRECT,
     sourceId: request.sourceId,

@@ -37,6 +37,7 @@ export type BlockRange = RoutedRequest & {
   readonly wantsChecksums: boolean;
   /** Whether the reader alone compares the checksums of cached pages. */
   readonly isVerifiedByReader: boolean;
+  readonly isScan: boolean;
   readonly ufs: OpenUfsBlockOptions | null;
 };
 

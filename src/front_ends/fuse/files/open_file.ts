@@ -26,6 +26,7 @@ import { FirstContent } from "../recovery/first_content.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { draftOf } from "../recovery/saved_draft.ts";
 import { APPEND, Draft, type DraftParts, type DraftState } from "./draft.ts";
+import type { Backing, Passthrough } from "./passthrough.ts";
 import { publicationOf, type Trigger } from "./publication.ts";
 import { MEMORY_BYTES_MAX, SPOOLED_BYTES_MAX } from "./scratch.ts";
 import { unfinishedPath } from "./unfinished.ts";
@@ -49,6 +50,8 @@ export type OpenFileParts = DraftParts & {
   readonly commitIntervalMs: number;
   /** Whether readers of large files bypass the page cache. */
   readonly streams: boolean;
+  /** Null where the kernel cannot be given files. */
+  readonly passthrough: Passthrough | null;
   /** A commit has failed. Its changes are dropped, unless only the store has refused them. */
   readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
 };
@@ -76,6 +79,8 @@ export class OpenFile implements OpenVersion {
   /** The tick of `status`; infinite during a commit. */
   #statusAt: number;
   #reader: VersionReader | null = null;
+  /** While it is set, all opens of the node must name it, and the version cannot change. */
+  #backing: Backing | null = null;
   #draft: Draft | null = null;
   /** A program here has created or emptied it, and has left no holes for other hosts to fill. */
   #wasEmptied = false;
@@ -135,6 +140,36 @@ export class OpenFile implements OpenVersion {
     this.#early.storedCount = Math.max(this.#early.storedCount, count);
   }
 
+  get backingId(): number | undefined {
+    return this.#backing?.id;
+  }
+
+  /**
+   * Has the kernel read the file by itself, if it can.
+   * @param isUnused whether the kernel has no other kind of open; the two kinds cannot be mixed
+   */
+  async passThrough(identity: Identity, isUnused: () => boolean): Promise<void> {
+    const { passthrough, recorder } = this.#parts;
+    const isWanted = () =>
+      this.#backing === null && this.#draft === null && this.node.writer === "none" && isUnused();
+    if (passthrough === null || !isWanted()) return;
+    const { status } = this;
+    const backing = await passthrough.open((await this.clientOf(identity)).files, status);
+    if (backing === null) return;
+    if (!isWanted() || !isSameVersion(status, this.status)) return backing.close();
+    this.#backing = backing;
+    this.#touch();
+    recorder.flush();
+  }
+
+  /** Whether the kernel's backing file keeps the open descriptors from showing a version. */
+  #cannotShow(now: FileStatus): boolean {
+    const isSame =
+      isSameVersion(now, this.status) ||
+      (now.id !== this.status.id && isSameContent(this.status, now));
+    return this.#backing !== null && !isSame;
+  }
+
   get hasOnlyAppends(): boolean {
     return this.#draft?.state.order === "appended";
   }
@@ -184,6 +219,7 @@ export class OpenFile implements OpenVersion {
       draft: this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null),
       lastWrite: this.#lastWrite,
       kept: this.#reader?.saveKept() ?? null,
+      backingId: this.backingId,
     };
   }
 
@@ -207,12 +243,17 @@ export class OpenFile implements OpenVersion {
   /** Takes over from the previous process, without asking the cluster. `resume` must follow. */
   async restore(row: FileRow): Promise<void> {
     const [draft, { kept, creator }] = [draftOf(row), row];
-    const { view, spool, onLost } = this.#parts;
+    const { view, spool, passthrough, onLost } = this.#parts;
     this.isRemoved = row.isRemoved;
     if (row.awaitsStore) this.#early.count += 1;
     this.#wasEmptied = row.wasEmptied;
     if (creator !== null) this.#firstContent.begin(creator, draft === "volatile" && !row.isRemoved);
     this.#lastWrite = row.lastWrite;
+    if (row.backingId !== undefined) {
+      invariant(passthrough !== null, "a mount's next process has the same abilities");
+      const { files } = await this.clientOf(view.cluster.own);
+      this.#backing = passthrough.restore(files, this.status, row.backingId);
+    }
     // Without its copy, a removed file lasts as long as the cache has it.
     if (kept !== null)
       await this.readerOf(await this.clientOf(view.cluster.own))
@@ -256,6 +297,7 @@ export class OpenFile implements OpenVersion {
     const known = this.status;
     if (askedAt < this.#statusAt || this.isRemoved) return true;
     if (now.id === known.id && now.revision < known.revision) return true;
+    if (this.#cannotShow(now)) return false;
     // These drafts fit any version, and their commit brings the newest.
     const isDeferred = this.#draft?.isWhole === true || this.hasOnlyAppends;
     if (isDeferred && !isSameVersion(now, known)) return true;
@@ -650,6 +692,7 @@ export class OpenFile implements OpenVersion {
       await this.#publish("close");
       this.#firstContent.confirm();
       const now = this.isRemoved ? null : await view.refresh(identity, this.node);
+      if (now !== null && this.#cannotShow(now.status)) throw new FuseError("ESTALE");
       if (now !== null) this.adopt(now.status, view.nodes.tick());
     });
     const version = versionOf(this.status);
@@ -671,7 +714,7 @@ export class OpenFile implements OpenVersion {
     return this.inTurn(async () => {
       await this.#publish("unlink");
       // Without room, they last as long as the cache has them.
-      if (reader !== undefined && this.status.linkCount === 1)
+      if (reader !== undefined && this.status.linkCount === 1 && this.#backing === null)
         await this.readerOf(reader.client)
           .keep(spool)
           .catch(() => undefined);
@@ -700,6 +743,7 @@ export class OpenFile implements OpenVersion {
 
   async close(): Promise<void> {
     this.#dropReader();
+    this.#backing?.close();
     if (this.#draft !== null) await this.#dropDraft();
     for (const client of this.#clients.values()) (await client).release();
   }

@@ -11,6 +11,7 @@ import { type PosixAttributes, privilegesOf } from "../../../base/common/posix.t
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import { AS_KNOWN } from "../../../client/options.ts";
+import { LargeFilePatterns } from "../../../client/read/read_patterns.ts";
 import type { Session } from "../../../client/session/session.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
@@ -24,7 +25,6 @@ import { checkStorable } from "../names/storable_names.ts";
 import { READ, SYNCED, type View, WRITE } from "../names/view.ts";
 import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { handleOfRow, rowOfHandle } from "../recovery/saved_handle.ts";
-import { Footers } from "./footers.ts";
 import { type Handle, hasLostWrites, reportFailure } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
@@ -36,7 +36,11 @@ const STREAMED_BYTES_MIN = 64 * 1024 * 1024;
 
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
 
-export type Opened = { readonly handle: number; readonly flags: number };
+export type Opened = {
+  readonly handle: number;
+  readonly flags: number;
+  readonly backingId?: number;
+};
 type Mode = ReturnType<typeof modeOf>;
 type Shared = { readonly file: OpenFile; readonly handles: Set<Handle> };
 
@@ -56,7 +60,7 @@ export class OpenFiles {
   readonly locks: Locks;
   readonly #parts: OpenFileParts;
   readonly #view: View;
-  readonly #footers = new Footers();
+  readonly #patterns = new LargeFilePatterns();
   readonly #byNode = new TransientMap<number, Shared>();
   readonly #handles = new TransientMap<number, Handle>();
   /** The last commit that a release has begun, while it runs. No program waits for a release. */
@@ -164,11 +168,14 @@ export class OpenFiles {
 
   async open(actor: Actor, node: Node, flags: number): Promise<Opened> {
     const mode = modeOf(flags);
+    if (mode.writes) this.#admitWriter(node);
     node.openCount += 1;
     try {
       const file = await this.#currentFile(actor, node, mode);
       if (!mode.writes && file.lengthBytes === 0) requireFinished(file.status);
       if (mode.reads && !mode.truncates) await this.#showLength(actor, file);
+      if (!mode.writes)
+        await file.passThrough(actor.identity, () => this.#handlesOf(node).length === 0);
       // Nobody waits for this open, and its truncation would hit what has been written since.
       if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
       return await this.#addHandle(actor, file, mode, null);
@@ -177,6 +184,17 @@ export class OpenFiles {
       await this.#leave(node);
       throw error;
     }
+  }
+
+  /** @throws FuseError ESTALE if the node has a backing file. The repeated open gets a new node */
+  #admitWriter(node: Node): void {
+    node.writer = "seen";
+    const file = this.#byNode.get(node.id)?.file;
+    if (file?.backingId === undefined) return;
+    const { nodes } = this.#view;
+    nodes.retire(node);
+    if (nodes.find(file.status) === undefined) nodes.of(file.status, 0).writer = "expected";
+    throw new FuseError("ESTALE");
   }
 
   /**
@@ -245,8 +263,9 @@ export class OpenFiles {
       const reader = file.readerOf(client);
       await reader.prefetch();
       if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0) {
-        reader.prefetchFooter(this.#footers.noteOpen(file));
-        await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
+        const prediction = this.#patterns.noteOpen(file, status);
+        if (prediction === null || !(await reader.prefetchPredicted(prediction)))
+          await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
       }
     } catch {
       const now = await this.#view.refresh(identity, node, { accessBits: READ });
@@ -276,6 +295,7 @@ export class OpenFiles {
     const { node } = file;
     const { reads, truncates } = mode;
     const writes = mode.writes || created !== null;
+    if (writes) node.writer = "seen";
     if (truncates) node.kernelLength.set(0);
     // The lookup has not helped, as for an open without a name. Pages would be filled with zeros.
     const isShorter = reads && created === null && node.kernelLength.mayBeAbove(file.lengthBytes);
@@ -302,6 +322,16 @@ export class OpenFiles {
     const version = versionOf(file.status);
     if (node.lengthVersion !== version && created === null)
       this.#parts.kernel.dropAttributes(node.id);
+    const { backingId } = file;
+    if (backingId !== undefined) {
+      invariant(!writes, "no writer reaches the file of a block");
+      node.pagesVersion = ""; // the kernel drops them
+      return {
+        handle: handle.number,
+        flags: OPEN_FLAG.PASSTHROUGH | OPEN_FLAG.NO_FLUSH,
+        backingId,
+      };
+    }
     const keepsPages = node.pagesVersion === version;
     node.pagesVersion = version;
     node.hasPages &&= keepsPages;
@@ -368,7 +398,7 @@ export class OpenFiles {
     if (hasLostWrites(handle)) reportFailure(handle);
     file.node.kernelLength.allow(file.lengthBytes);
     file.node.hasPages ||= isPaged === true;
-    this.#footers.noteRead(file, file.lengthBytes - offsetBytes);
+    this.#patterns.noteRead(file, offsetBytes, lengthBytes);
     return file.read(handle, offsetBytes, lengthBytes, isPaged);
   }
 
@@ -584,6 +614,7 @@ export class OpenFiles {
     const file = this.#byNode.get(node.id)?.file;
     this.#byNode.delete(node.id);
     node.open = null;
+    if (node.writer === "seen") node.writer = "none";
     this.#parts.recorder.touch("files", node.id);
     this.#view.nodes.forget(node.id, 0);
     await file?.close();

@@ -28,19 +28,19 @@ test("close() ends a stream that waits for the next read", async () => {
   assert.equal(openCount, 0);
 });
 
-test("a prefetched footer answers the first read, unless that begins before it or it has failed", async () => {
+test("a predicted part answers the first read, unless that reaches beyond it", async () => {
   const lengthBytes = 2 * SMALL_FILE_BYTES;
-  const readBy = async (footer: () => Promise<Uint8Array>, restBytes: number) => {
-    const payloadsAt = async (at: number) => [
-      Payload.of(at === lengthBytes - 6 ? await footer() : Buffer.from("fetched")),
-    ];
+  const readAt = async (offsetBytes: number) => {
+    const texts = ["header", "fetched"];
+    const payloadsAt = async () => [Payload.of(Buffer.from(texts.shift() ?? ""))];
     const reader = new VersionReader({ lengthBytes, payloadsAt } as unknown as OpenedFile);
-    reader.prefetchFooter(6);
-    return String(Buffer.concat(await reader.read(lengthBytes - restBytes, 3)));
+    await reader.prefetchPredicted({ kind: "part", startBytes: 10, lengthBytes: 6 });
+    return String(Buffer.concat(await reader.read(offsetBytes, 3)));
   };
-  const footer = async () => Buffer.from("footer");
-  assert.equal(await readBy(footer, 5), "oot");
-  assert.equal(await readBy(footer, 2), "er");
-  assert.equal(await readBy(footer, 7), "fetched");
-  assert.equal(await readBy(() => Promise.reject(new Error("away")), 5), "fetched");
+  assert.deepEqual(await Promise.all([9, 10, 13, 14].map(readAt)), [
+    "fetched",
+    "hea",
+    "der",
+    "fetched",
+  ]);
 });

@@ -11,6 +11,7 @@ import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { copyOf } from "../../../base/kernels/copy_bytes.ts";
 import type { Chunks } from "../../../client/read/buffered_chunks.ts";
 import type { OpenedFile } from "../../../client/read/opened_file.ts";
+import type { Prediction } from "../../../client/read/read_patterns.ts";
 import { copyAndRelease, Payload, releaseAll, sliceAll } from "../../../data_plane/payload.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
@@ -35,10 +36,10 @@ class Stream {
   #endBytes: number;
   #pending: Promise<void> | null = null;
 
-  constructor(file: OpenedFile, startBytes: number) {
+  constructor(file: OpenedFile, startBytes: number, isScan = false) {
     this.startBytes = startBytes;
     this.#endBytes = startBytes;
-    this.#chunks = file.payloads({ startBytes, signal: this.#aborter.signal });
+    this.#chunks = file.payloads({ startBytes, isScan, signal: this.#aborter.signal });
   }
 
   get isWaiting(): boolean {
@@ -50,14 +51,18 @@ class Stream {
     return offsetBytes >= first && offsetBytes <= this.#endBytes + AHEAD_BYTES_MAX;
   }
 
-  /** Null when others have read on so far that the bytes are no longer here. */
-  async read(offsetBytes: number, endBytes: number): Promise<readonly Payload[] | null> {
+  async reach(endBytes: number): Promise<void> {
     while (this.#endBytes < endBytes) {
       this.#pending ??= this.#fetch().finally(() => {
         this.#pending = null;
       });
       await this.#pending;
     }
+  }
+
+  /** Null when others have read on so far that the bytes are no longer here. */
+  async read(offsetBytes: number, endBytes: number): Promise<readonly Payload[] | null> {
+    if (this.#endBytes < endBytes) await this.reach(endBytes);
     const first = this.#pieces[0]?.startBytes ?? Infinity;
     if (first > offsetBytes) return null;
     const payloads = this.#pieces.map(({ payload }) => payload);
@@ -105,9 +110,8 @@ export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
   #whole: Promise<readonly Payload[]> | null = null;
-  /** For the first read. Its bytes are null after a failure, which that read then reports. */
-  #footer: { readonly startBytes: number; readonly bytes: Promise<Uint8Array | null> } | null =
-    null;
+  /** A header or footer, for the first read. */
+  #predicted: { readonly startBytes: number; readonly bytes: Uint8Array } | null = null;
   #stream: Stream | null = null;
   /** The bytes of a version that the cluster does not keep. */
   #kept: Scratch | null = null;
@@ -162,12 +166,19 @@ export class VersionReader {
     else releaseAll(await this.#file.payloadsAt(0, this.lengthBytes));
   }
 
-  /** Begins to fetch the last bytes of a large file. */
-  prefetchFooter(lengthBytes: number): void {
-    if (lengthBytes === 0) return;
-    const startBytes = Math.max(0, this.lengthBytes - lengthBytes);
-    const bytes = this.#file.payloadsAt(startBytes, lengthBytes).then(copyAndRelease, () => null);
-    this.#footer = { startBytes, bytes };
+  /** Fetches the predicted first bytes of a large file. @returns false if memory is short */
+  async prefetchPredicted(prediction: Prediction): Promise<boolean> {
+    if (prediction.kind === "part") {
+      const { startBytes, lengthBytes } = prediction;
+      const bytes = copyAndRelease(await this.#file.payloadsAt(startBytes, lengthBytes));
+      this.#predicted = { startBytes, bytes };
+      return true;
+    }
+    if (!this.#budget.use(this, STREAM_BYTES)) return false;
+    this.#stream?.close();
+    this.#stream = new Stream(this.#file, 0, true);
+    await this.#stream.reach(1);
+    return true;
   }
 
   /** The reader must have its share of the budget. */
@@ -212,13 +223,12 @@ export class VersionReader {
   }
 
   async #readAlone(offsetBytes: number, endBytes: number): Promise<readonly Payload[]> {
-    const footer = this.#footer;
-    this.#footer = null;
-    const bytes = footer !== null && offsetBytes >= footer.startBytes ? await footer.bytes : null;
-    if (footer === null || bytes === null)
-      return this.#file.payloadsAt(offsetBytes, endBytes - offsetBytes);
-    const { startBytes } = footer;
-    return [Payload.of(bytes.subarray(offsetBytes - startBytes, endBytes - startBytes))];
+    const { startBytes = Infinity, bytes } = this.#predicted ?? {};
+    this.#predicted = null;
+    const [from, to] = [offsetBytes - startBytes, endBytes - startBytes];
+    if (bytes !== undefined && from >= 0 && to <= bytes.length)
+      return [Payload.of(bytes.subarray(from, to))];
+    return this.#file.payloadsAt(offsetBytes, endBytes - offsetBytes);
   }
 
   async #readKept(offsetBytes: number, lengthBytes: number): Promise<readonly Payload[]> {
@@ -245,7 +255,7 @@ export class VersionReader {
     // After the reads that wait for it.
     this.#whole?.then(releaseAll, () => undefined);
     this.#whole = null;
-    this.#footer = null;
+    this.#predicted = null;
     this.#budget.release(this);
   }
 

@@ -171,9 +171,10 @@ function writeOpened(into: Buffer, at: number, handle: number, flags: number): v
 }
 
 /** To OPEN and OPENDIR. @param flags of `OPEN_FLAG` */
-export function openedAnswer(unique: number, handle: number, flags: number): Buffer {
+export function openedAnswer(unique: number, handle: number, flags: number, backingId = 0): Buffer {
   const into = message(unique, 16);
   writeOpened(into, HEADER_BYTES, handle, flags);
+  into.writeUInt32LE(backingId, HEADER_BYTES + 12);
   return into;
 }
 
@@ -245,9 +246,13 @@ export function statisticsAnswer(
 
 /**
  * To INIT: the protocol that both speak from now on.
- * @param streams allows asynchronous direct I/O. No signal ends the kernel's wait for that.
+ * @param options `streams` allows asynchronous direct I/O. No signal ends the kernel's wait for that.
  */
-export function initAnswer(unique: number, readaheadBytes: number, streams = false): Buffer {
+export function initAnswer(
+  unique: number,
+  readaheadBytes: number,
+  { streams = false, hasPassthrough = false } = {},
+): Buffer {
   const into = message(unique, 64);
   const flags =
     INIT_FLAG.ASYNC_READ |
@@ -270,7 +275,10 @@ export function initAnswer(unique: number, readaheadBytes: number, streams = fal
   into.writeUInt32LE(TRANSFER_BYTES_MAX, 36);
   into.writeUInt32LE(1, 40); // times are exact to the nanosecond
   into.writeUInt16LE(TRANSFER_BYTES_MAX / 4096, 44);
-  into.writeUInt32LE(INIT_FLAG_2.DIRECT_IO_ALLOW_MMAP, 48);
+  const passthrough = hasPassthrough ? INIT_FLAG_2.PASSTHROUGH : 0;
+  into.writeUInt32LE(INIT_FLAG_2.DIRECT_IO_ALLOW_MMAP | passthrough, 48);
+  // Backing files lie on no stacked file system, so overlayfs can still lie on the mount.
+  into.writeUInt32LE(hasPassthrough ? 1 : 0, 52);
   return into;
 }
 

@@ -9,6 +9,7 @@ import { close, write, writeSync, writevSync } from "node:fs";
 import { constants } from "node:os";
 import { codeOf } from "../../../base/common/errors.ts";
 import { TransientMap } from "../../../base/common/transient_map.ts";
+import { libc } from "../../../base/world/libc.ts";
 import { nodeCan } from "../../../base/world/node_internals.ts";
 import { deferred } from "../../../base/world/waiting.ts";
 import { dataPlane } from "../../../data_plane/current_plane.ts";
@@ -22,6 +23,7 @@ import type { DeviceReads } from "./device_port.ts";
 import { PolledReads } from "./device_reads.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { PageNotifications } from "./page_notifications.ts";
+import { BACKING_IOCTL } from "./protocol.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
 /** The mount has ended: before a read, or while that was taking a request. */
@@ -95,7 +97,15 @@ export type KernelCache = {
   extend(node: number, offsetBytes: number, bytes: Uint8Array): Promise<void>;
 };
 
-export class FuseDevice implements KernelCache {
+/** The files that the kernel reads in place of nodes. */
+export type BackingFiles = {
+  /** @returns the id by which opens name the file; null if the kernel refuses it */
+  openBacking(descriptor: number): number | null;
+  /** Opens that have named the file keep it. */
+  closeBacking(id: number): void;
+};
+
+export class FuseDevice implements KernelCache, BackingFiles {
   readonly #descriptor: number;
   readonly #handler: RequestHandler;
   readonly #ended = deferred();
@@ -246,6 +256,19 @@ export class FuseDevice implements KernelCache {
 
   extend(node: number, offsetBytes: number, bytes: Uint8Array): Promise<void> {
     return this.#notifications.store(node, storeNotification(node, offsetBytes, bytes));
+  }
+
+  openBacking(descriptor: number): number | null {
+    const id = this.#control(BACKING_IOCTL.OPEN, Uint32Array.of(descriptor, 0, 0, 0));
+    return id > 0 ? id : null;
+  }
+
+  closeBacking(id: number): void {
+    this.#control(BACKING_IOCTL.CLOSE, Uint32Array.of(id));
+  }
+
+  #control(request: number, argument: Uint32Array): number {
+    return this.#isOpen && libc !== null ? libc.ioctl(this.#descriptor, request, argument) : -1;
   }
 
   /** The kernel refuses it only for a node or a mount that it no longer has. */

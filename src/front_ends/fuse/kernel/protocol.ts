@@ -79,7 +79,12 @@ export const INIT_FLAG = {
 export const INIT_FLAG_2 = {
   /** Since Linux 6.6: files that are open for direct I/O can have shared mappings. */
   DIRECT_IO_ALLOW_MMAP: 1 << 4,
+  /** Since Linux 6.9: an open may name a backing file. */
+  PASSTHROUGH: 1 << 5,
 } as const;
+
+/** The ioctls of /dev/fuse that register a backing file, and drop it. */
+export const BACKING_IOCTL = { OPEN: 0x4010_e501, CLOSE: 0x4004_e502 } as const;
 
 export const READ_FLAG = {
   /** The read names its program, which only direct reads do. */
@@ -100,6 +105,8 @@ export const OPEN_FLAG = {
   KEEP_CACHE: 1 << 1,
   /** Closing this descriptor sends no FLUSH; ignored before Linux 5.16. */
   NO_FLUSH: 1 << 5,
+  /** Reads and mappings go to a backing file. Not together with `KEEP_CACHE`. */
+  PASSTHROUGH: 1 << 7,
 } as const;
 
 /** A GETATTR names the open file for whose read or seek it asks. */

@@ -13,7 +13,7 @@ import type { Instant } from "../../../base/common/posix.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import type { FileSystem } from "../../../client/file_system.ts";
 import type { StatusOptions } from "../../../client/options.ts";
-import { type Hint, NO_HINT } from "../../../client/read/prefetch.ts";
+import { type Hint, NO_HINT } from "../../../client/read/read_patterns.ts";
 import { DirectoryCache } from "../../../client/session/directory_cache.ts";
 import type { Watch } from "../../../client/session/session.ts";
 import type { Cluster } from "../cluster.ts";

@@ -77,6 +77,8 @@ export type FileRow = {
   readonly lastWrite: number;
   /** The bytes of a removed file. */
   readonly kept: SavedScratch | null;
+  /** The kernel's id of the file that it reads in this one's place. */
+  readonly backingId?: number | undefined;
 };
 
 export type HandleRow = {

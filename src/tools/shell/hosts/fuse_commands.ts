@@ -61,12 +61,13 @@ export function definitionOf(option: string): readonly string[] {
   if (option === "ro" || option === "rw") return [`${MountKeys.isReadOnly.key}=${option === "ro"}`];
   if (option === "recover") return [RECOVERS];
   if (option === "stream") return [`${MountKeys.streams.key}=true`];
+  if (option === "passthrough") return [`${MountKeys.passesAllThrough.key}=true`];
   const seconds = /^(?:attr|entry)_timeout=(\d+(?:\.\d+)?)$/.exec(option)?.[1];
   if (seconds !== undefined)
     return [`${MountKeys.metadataTime.key}=${Math.round(Number(seconds) * 1000)}ms`];
   if (ACCEPTED.test(option)) return [];
   throw new UsageError(
-    `Unknown option "${option}" after -o: there are ro, rw, recover, stream, attr_timeout=SECONDS and entry_timeout=SECONDS`,
+    `Unknown option "${option}" after -o: there are ro, rw, recover, stream, passthrough, attr_timeout=SECONDS and entry_timeout=SECONDS`,
   );
 }
 
@@ -186,7 +187,7 @@ function mountCommand(mainScript: string): Command {
       {
         names: ["o"],
         value: "options",
-        help: "ro or rw; recover; stream; attr_timeout=SECONDS; separated by commas",
+        help: "ro or rw; recover; stream; passthrough; attr_timeout=SECONDS; separated by commas",
       },
       { names: ["foreground", "f"], help: "stay, and log here, until Ctrl-C" },
     ],

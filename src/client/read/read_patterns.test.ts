@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import type { FileStatus } from "../file_status.ts";
+import { LargeFilePatterns, PrefetchPlan } from "./read_patterns.ts";
+
+const COUNT = 1000;
+const positions = (count: number) => Array.from({ length: count }, (_, at) => at);
+
+/** Reads files of one page, each twice. @returns the most that was fetched for a byte read */
+function read(count: number, order: readonly number[]) {
+  const files = positions(count).map((at) => ({
+    isPersisted: true,
+    isLeased: true,
+    lengthBytes: 1000 + ((at * 7919) % 1000),
+    blocks: [{ locations: [] }],
+  })) as unknown as FileStatus[];
+  const plan = new PrefetchPlan(files);
+  const fetched = new Set<FileStatus>();
+  const seen = { misses: 0, likelyCount: 0, ratioMax: 0 };
+  let [readBytes, fetchedBytes] = [0, 0];
+  for (const position of order) {
+    const file = files[position] as FileStatus;
+    const hints = [plan.noteRead(position), plan.noteRead(position)];
+    const isMiss = !fetched.has(file);
+    for (const other of [...(isMiss ? [file] : []), ...hints.flatMap((hint) => hint.files)]) {
+      assert.ok(!fetched.has(other), "no file is fetched twice");
+      fetched.add(other);
+      fetchedBytes += other.lengthBytes;
+    }
+    readBytes += file.lengthBytes;
+    seen.misses += Number(isMiss);
+    seen.likelyCount += hints.filter(({ isLikely }) => isLikely).length;
+    seen.ratioMax = Math.max(seen.ratioMax, fetchedBytes / readBytes);
+  }
+  return { ...seen, fetchedCount: fetched.size };
+}
+
+test("a random tenth of a dataset fetches at most twice its bytes, and queues nothing", async () => {
+  for (const count of [10, 30, 100, 300, COUNT]) {
+    const lots = await fc.sample(fc.noBias(fc.nat(2 ** 30)), { numRuns: 50 * count, seed: count });
+    for (let page = 0; page < 50; page++) {
+      const lotOf = (at: number) => lots[page * count + at] as number;
+      const tenth = positions(count).filter((at) => lotOf(at) % 10 === 0);
+      const { ratioMax, likelyCount } = read(
+        count,
+        tenth.sort((one, other) => lotOf(one) - lotOf(other)),
+      );
+      assert.ok(ratioMax <= 2, `${ratioMax} times in a page of ${count}`);
+      assert.equal(likelyCount, 0);
+    }
+  }
+});
+
+test("a job that stops after the first files has little prefetched behind them", () => {
+  const { ratioMax, fetchedCount } = read(COUNT, positions(COUNT / 10));
+  assert.ok(ratioMax <= 2 && fetchedCount <= COUNT / 10 + 56, `${fetchedCount} files`);
+});
+
+for (const [order, stride, missesMax] of [
+  ["sorted", 1, COUNT / 50],
+  ["scattered", 383, COUNT / 3],
+] as const)
+  test(`in a ${order} epoch, most files are prefetched, within twice the bytes read`, () => {
+    const epoch = positions(COUNT).map((step) => (step * stride) % COUNT);
+    const { misses, ratioMax } = read(COUNT, epoch);
+    assert.ok(misses <= missesMax, `${misses} misses`);
+    assert.ok(ratioMax <= 2, `${ratioMax} times`);
+  });
+
+test("no sample fetches more than twice its bytes, whatever its share and order", async () => {
+  await fc.assert(
+    fc.property(fc.shuffledSubarray(positions(300)), (order) => read(300, order).ratioMax <= 2),
+  );
+});
+
+const MiB = 1024 * 1024;
+const LARGE = 8 * MiB;
+type Reads = readonly (readonly [startBytes: number, lengthBytes: number])[];
+const WHOLE: Reads = positions(8).map((at) => [at * MiB, MiB]);
+const HEADER: Reads = [[0, 16_384]];
+const FOOTER: Reads = [
+  [LARGE - 4096, 65_536],
+  [MiB, MiB],
+];
+
+/** @returns what the open has predicted */
+function use(patterns: LargeFilePatterns, path: string, reads: Reads, lengthBytes = LARGE) {
+  const file = { path, lengthBytes, blockSizeBytes: 64 * MiB };
+  const predicted = patterns.noteOpen(file, file);
+  for (const one of reads) patterns.noteRead(file, ...one);
+  return predicted?.kind === "part"
+    ? [predicted.startBytes, predicted.lengthBytes]
+    : predicted?.kind;
+}
+
+test("a large file is predicted to be read as the one before it", () => {
+  const patterns = new LargeFilePatterns();
+  const job = [WHOLE, WHOLE, HEADER, HEADER, FOOTER, [[MiB, 1]], [], []] as const;
+  assert.deepEqual(
+    job.map((reads) => use(patterns, "/d/file", reads)),
+    [
+      undefined,
+      "whole",
+      "whole",
+      [0, 16_384],
+      [0, 16_384],
+      [LARGE - 4096, 4096],
+      undefined,
+      undefined,
+    ],
+  );
+});
+
+test("each directory follows its own examples, and a new one those of others", () => {
+  const patterns = new LargeFilePatterns();
+  use(patterns, "/headers/0", HEADER);
+  assert.deepEqual(use(patterns, "/whole/0", WHOLE), [0, 16_384]);
+  use(patterns, "/headers/1", HEADER);
+  use(patterns, "/whole/1", WHOLE);
+  const [first, second] = [{}, {}];
+  const file = { path: "/headers/2", lengthBytes: LARGE, blockSizeBytes: LARGE };
+  for (const key of [first, second]) patterns.noteOpen(key, file);
+  for (const key of [first, second]) patterns.noteRead(key, 0, 100);
+  use(patterns, "/whole/2", WHOLE);
+  assert.deepEqual(use(patterns, "/headers/3", []), [0, 100]);
+  assert.equal(use(patterns, "/whole/3", []), "whole");
+});
+
+test("a short file that is read whole does not pay for a much longer one", () => {
+  const patterns = new LargeFilePatterns();
+  use(patterns, "/d/short", WHOLE);
+  assert.equal(use(patterns, "/d/long", [], 100 * MiB), undefined);
+});

@@ -1,0 +1,170 @@
+/**
+ * Predicts a job's next reads from those that it has made in a directory. Pure.
+ *
+ * Only reads pay for predictions, which bounds the waste when a job changes its pattern:
+ *
+ * - Each large file that is read earns one prediction that another is read in the same way.
+ * - Each byte that is read of a small file earns the prefetch of one byte of other files. So a
+ *   sample fetches at most twice its bytes, and under a third of a shuffled epoch's reads wait.
+ * @module
+ */
+import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import type { FileStatus } from "../file_status.ts";
+
+/** Longer first reads are no header or footer. */
+const PART_BYTES_MAX = SMALL_FILE_BYTES / 2;
+/** As many programs may open files at once. */
+const EXAMPLES_MAX = 64;
+const BATCH_READS = 8;
+/** A sample of a page. A random tenth of a dataset stays four standard deviations below it. */
+const SAMPLE = { share: 1 / 8, extraCount: 16 };
+/** So many of a batch's reads have found their files prefetched. A sample finds about one. */
+const IN_ORDER_HITS = 6;
+/** Unread files that hide the round trips of a fast reader. */
+const IN_ORDER_LEAD = 32;
+/** `done`: it was read, or needs no prefetch. */
+const STATE = { untouched: 0, prefetched: 1, done: 2 } as const;
+
+export function isColdAndSmall({ isPersisted, lengthBytes, blocks }: FileStatus): boolean {
+  const isCold = isPersisted && blocks.length === 1 && blocks[0]?.locations.length === 0;
+  return isCold && lengthBytes <= SMALL_FILE_BYTES;
+}
+
+/** In the order of their names. */
+type Files = { readonly length: number; at(position: number): FileStatus | undefined };
+
+/** Likely files are worth a place in the queue of a busy worker. */
+export type Hint = { readonly files: readonly FileStatus[]; readonly isLikely: boolean };
+
+export const NO_HINT: Hint = { files: [], isLikely: false };
+
+/** Chooses the small files to prefetch, in one page of a directory. */
+export class PrefetchPlan {
+  readonly #files: Files;
+  readonly #states: Uint8Array;
+  #creditBytes = 0;
+  #readCount = 0;
+  /** Files that are prefetched and not read yet. */
+  #leadCount = 0;
+  #batch = { bytes: 0, hitBytes: 0, hitCount: 0 };
+
+  constructor(files: Files) {
+    this.#files = files;
+    this.#states = new Uint8Array(files.length).fill(STATE.untouched);
+  }
+
+  /** @returns the files to prefetch now; they follow the one that is read */
+  noteRead(position: number): Hint {
+    const state = this.#states[position] ?? STATE.done;
+    if (state === STATE.done) return NO_HINT;
+    this.#states[position] = STATE.done;
+    const file = this.#candidateAt(position);
+    if (file === null) return NO_HINT;
+    this.#batch.bytes += file.lengthBytes;
+    if (state === STATE.prefetched) {
+      this.#batch.hitCount += 1;
+      this.#batch.hitBytes += file.lengthBytes;
+    }
+    return ++this.#readCount % BATCH_READS === 0 ? this.#endBatch(position) : NO_HINT;
+  }
+
+  #endBatch(position: number): Hint {
+    const { bytes, hitBytes, hitCount } = this.#batch;
+    this.#batch = { bytes: 0, hitBytes: 0, hitCount: 0 };
+    this.#leadCount -= hitCount;
+    const isEpoch = this.#readCount > SAMPLE.share * this.#files.length + SAMPLE.extraCount;
+    const isInOrder = hitCount >= IN_ORDER_HITS;
+    // A prefetched file that is read was no waste, so its credit can be spent again.
+    const needsLead = isEpoch || (isInOrder && this.#leadCount < IN_ORDER_LEAD);
+    this.#creditBytes += bytes + (needsLead ? hitBytes : 0);
+    const files = this.#spendAfter(position, (needsLead ? 2 : 1) * BATCH_READS);
+    this.#leadCount += files.length;
+    return { files, isLikely: isEpoch || isInOrder };
+  }
+
+  #candidateAt(position: number): FileStatus | null {
+    const file = this.#files.at(position);
+    return file?.isLeased === true && isColdAndSmall(file) ? file : null;
+  }
+
+  #spendAfter(read: number, triesMax: number): FileStatus[] {
+    const batch: FileStatus[] = [];
+    const { length } = this.#files;
+    for (let step = 1, tries = 0; step < length && tries < triesMax; step++) {
+      const position = (read + step) % length;
+      if (this.#states[position] !== STATE.untouched) continue;
+      const file = this.#candidateAt(position);
+      if (file === null) this.#states[position] = STATE.done;
+      else tries += 1;
+      if (file === null || file.lengthBytes > this.#creditBytes) continue;
+      this.#states[position] = STATE.prefetched;
+      this.#creditBytes -= file.lengthBytes;
+      batch.push(file);
+    }
+    return batch;
+  }
+}
+
+/** The bytes that the reader of a large file is predicted to begin with. */
+export type Prediction =
+  | { readonly kind: "part"; readonly startBytes: number; readonly lengthBytes: number }
+  | { readonly kind: "whole" };
+
+/** The reads of one large file. */
+type Example = {
+  readonly directory: string;
+  readonly lengthBytes: number;
+  first: { readonly startBytes: number; readonly lengthBytes: number } | null;
+  readBytes: number;
+};
+
+type LargeFile = Pick<FileStatus, "path" | "lengthBytes" | "blockSizeBytes">;
+
+function predictedBy(example: Example, file: LargeFile): Prediction | null {
+  const { first, lengthBytes, readBytes } = example;
+  if (first === null) return null;
+  const restBytes = lengthBytes - first.startBytes;
+  if (restBytes <= PART_BYTES_MAX)
+    return { kind: "part", startBytes: file.lengthBytes - restBytes, lengthBytes: restBytes };
+  if (first.startBytes > 0) return null;
+  // A worker begins with the whole first block.
+  const isPaidFor = Math.min(file.lengthBytes, file.blockSizeBytes) <= 2 * readBytes;
+  if (readBytes >= lengthBytes && isPaidFor) return { kind: "whole" };
+  return first.lengthBytes <= PART_BYTES_MAX ? { kind: "part", ...first } : null;
+}
+
+/** Predicts how large, uncached files are read: whole, or from a header or a footer. */
+export class LargeFilePatterns {
+  readonly #open = new WeakMap<object, Example>();
+  /** Those that have not been spent, the newest last. */
+  readonly #examples: Example[] = [];
+
+  /**
+   * A directory without an example takes another's, since tables have few files in each.
+   * @param key names this open in `noteRead`
+   */
+  noteOpen(key: object, file: LargeFile): Prediction | null {
+    const { path, lengthBytes } = file;
+    const directory = path.slice(0, path.lastIndexOf("/"));
+    this.#open.set(key, { directory, lengthBytes, first: null, readBytes: 0 });
+    const at = this.#examples.findLastIndex((one) => one.directory === directory);
+    const [example] = this.#examples.splice(at, 1);
+    return example === undefined ? null : predictedBy(example, file);
+  }
+
+  noteRead(key: object, startBytes: number, wantedBytes: number): void {
+    const example = this.#open.get(key);
+    if (example === undefined || startBytes >= example.lengthBytes) return;
+    const lengthBytes = Math.min(wantedBytes, example.lengthBytes - startBytes);
+    example.readBytes += lengthBytes;
+    if (example.first === null) {
+      example.first = { startBytes, lengthBytes };
+      if (this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
+    }
+    if (example.readBytes < example.lengthBytes) return;
+    // Its reader is about to open the next file, while newer examples are unfinished.
+    this.#open.delete(key);
+    const at = this.#examples.indexOf(example);
+    if (at >= 0) this.#examples.push(...this.#examples.splice(at, 1));
+  }
+}
