@@ -1,6 +1,6 @@
 /**
- * The table in docs/semantics.md names all triggers of the function that decides what others get of
- * an open file. test/process/mount_triggers.test.ts tests the system calls behind them.
+ * The table in docs/reference/mount.md names all triggers of the function that decides what others
+ * get of an open file. test/process/mount_triggers.test.ts tests the system calls behind them.
  * @module
  */
 import assert from "node:assert/strict";
@@ -45,7 +45,7 @@ function rowOf({ kind, order, hidesOldBytes }: DraftFacts): string {
 const ROWS = Map.groupBy(allFacts(), rowOf);
 
 test("the manual names exactly the triggers that publish each kind of open file", () => {
-  const text = readFileSync("docs/semantics.md", "utf8");
+  const text = readFileSync("docs/reference/mount.md", "utf8");
   const table = /^\| changes since the last commit .*?\n\n/ms.exec(text)?.[0] ?? assert.fail();
   const lines = table.trim().split("\n").slice(2);
   const stated = lines.map((line) => line.slice(2, -2).split(" | "));

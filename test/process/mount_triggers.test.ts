@@ -1,5 +1,5 @@
 /**
- * Which system calls publish a file that is still open; see "Mounts and locks" in semantics.md.
+ * Which system calls publish a file that is still open; see docs/reference/mount.md.
  * @module
  */
 import assert from "node:assert/strict";

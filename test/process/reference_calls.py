@@ -4,7 +4,8 @@ usage: reference_calls.py FIRST_SEED COUNT LOCAL STORE OBSERVER HOST HOST
 
 Even seeds use one host. Odd ones move among both hosts and an external writer, and close all files
 before each move. The observer is a mount that caches nothing and syncs at each call.
-Each allowed difference names its row of "Differences from a local disk" in docs/guide/mount.md.
+Each allowed difference names its row of "Differences from a local disk" in
+docs/reference/mount.md.
 """
 
 import contextlib

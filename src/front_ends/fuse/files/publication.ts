@@ -1,7 +1,7 @@
 /**
  * Decides what other hosts and the store get of an open file. Pure.
  *
- * docs/semantics.md has its triggers as a table, and test/mount_publication.test.ts compares them.
+ * docs/reference/mount.md has a table of its triggers, which test/mount_publication.test.ts checks.
  * @module
  */
 

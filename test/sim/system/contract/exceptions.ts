@@ -1,6 +1,6 @@
 /**
- * The limits that docs/semantics.md states, by name. A run counts how often it has needed each one,
- * and `--without NAME` turns one into a failure with a minimal example.
+ * The limits that docs/reference/consistency.md states, by name. A run counts how often it has
+ * needed each one, and `--without NAME` turns one into a failure with a minimal example.
  * @module
  */
 import { ABSENT, type Content, UNREADABLE } from "./content.ts";
