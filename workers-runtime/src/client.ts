@@ -81,8 +81,8 @@ const RANGES_MAX = 1024;
 const TOO_SHORT = "Answer too short";
 /** More calls at once share the WebSocket, instead of taking a connection each. */
 const HTTP_CALLS_MAX = 16;
-/** Where requests are counted, the WebSocket is opened beside this one. */
-const SOCKET_AT_REQUEST = 4;
+/** Where requests are counted, the WebSocket is opened beside this one. A short job needs none. */
+const SOCKET_AT_REQUEST = 12;
 /** There, workers are asked only up to this one: a third of Cloudflare's free 50. */
 const DIRECT_REQUESTS_MAX = 16;
 const CLUSTERS_MAX = 100;
@@ -171,7 +171,7 @@ export class RockpoolClient {
   /** Opens a file or a range of it. A range may extend beyond the end. */
   async open(path: string, options: ReadOptions = {}): Promise<Opened> {
     const deadline = this.deadline(options.signal);
-    const chunks = this.#read(path, options, deadline);
+    const chunks = this.chunks(path, options, deadline);
     // The first value is always the head.
     const head = (await chunks.next()).value as Head;
     let rest: Uint8Array | undefined;
@@ -215,7 +215,7 @@ export class RockpoolClient {
   async read(path: string, options: ReadOptions = {}): Promise<Uint8Array<ArrayBuffer>> {
     let into = new Uint8Array(0);
     let at = 0;
-    for await (const item of this.#read(path, options, this.deadline(options.signal)))
+    for await (const item of this.chunks(path, options, this.deadline(options.signal)))
       if (item instanceof Uint8Array) {
         into.set(item, at);
         at += item.length;
@@ -366,7 +366,8 @@ export class RockpoolClient {
     await deadline.pause(error);
   }
 
-  #read(path: string, options: ReadOptions, deadline: Deadline) {
+  /** @internal Yields the head of a read, and then its bytes. */
+  chunks(path: string, options: ReadOptions, deadline: Deadline) {
     const { follow = true, direct } = this.#options;
     const http = this.#http;
     const mayAsk = (count: number) => direct ?? (follow && count <= DIRECT_REQUESTS_MAX);
@@ -466,7 +467,7 @@ export class RockpoolClient {
 }
 
 /** Frees memory at once, if the runtime can do that. Nobody else may use it. */
-function discard({ buffer }: Uint8Array): undefined {
+export function discard({ buffer }: Uint8Array): undefined {
   (buffer as { transfer?(bytes: number): void }).transfer?.(0); // missing in some runtimes
 }
 

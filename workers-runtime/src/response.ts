@@ -16,9 +16,9 @@ import {
   selectionOf,
 } from "../../src/front_ends/edge/http_rules.ts";
 import type { Selection } from "../../src/front_ends/edge/words.ts";
-import type { Opened, RockpoolClient } from "./client.ts";
+import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
-import { bodyStream } from "./response_body.ts";
+import { bodyStream, openSource, type Source } from "./response_body.ts";
 
 export type RespondOptions = {
   /** The `Cache-Control` header for successful answers, instead of a stored one. */
@@ -49,7 +49,7 @@ type Draft = {
   readonly text?: string;
   readonly parts?: Parameters<typeof bodyStream>[0]["parts"];
   /** The one part that is open already. */
-  readonly opened?: ReadableStream;
+  readonly opened?: Source;
 };
 
 type Visit = {
@@ -96,9 +96,9 @@ async function fileDraft(visit: Visit, path: string, select: Selection): Promise
   const { client, request, options } = visit;
   const { signal } = request;
   const isWhole = select.method === "GET" && Object.keys(select).length === 1;
-  let first: Opened;
+  let first: Source;
   try {
-    first = await client.open(path, {
+    first = await openSource(client, path, {
       headers: options.storedHeaders !== false,
       signal,
       ...(!isWhole && { select }),
@@ -109,14 +109,15 @@ async function fileDraft(visit: Visit, path: string, select: Selection): Promise
     if (answer === null) throw error;
     return answer;
   }
-  const { status } = first;
-  const open = (span: Span) => client.stream(path, { ...span, etag: status.etag, signal });
-  const { code, headers, body } = answerOf(select, status, described(first, options));
+  const { head } = first;
+  const { status } = head;
+  const open = (span: Span) => openSource(client, path, { ...span, etag: status.etag, signal });
+  const { code, headers, body } = answerOf(select, status, described(head, options));
   const span = body.find((part) => typeof part !== "string");
-  const fits = span?.offset === first.offset && span.length === first.length;
-  if (!fits) await first.body.cancel();
+  const fits = span?.offset === head.offset && span.length === head.length;
+  if (!fits) first.cancel();
   if (span === undefined) return { code, headers };
-  const opened = fits ? first.body : await open(span);
+  const opened = fits ? first : await open(span);
   const parts = body.map((part) =>
     typeof part === "string" ? part : async () => (part === span ? opened : open(part)),
   );
@@ -217,7 +218,7 @@ export async function respond(
     allowOrigin(headers, request, options.origins);
     const lengthBytes = Number(headers.get("content-length"));
     const ended = (error?: unknown) => {
-      if (!opened?.locked) opened?.cancel().catch(() => {}); // the reader has left before its turn
+      opened?.cancel(); // the reader may have left before its turn
       onEnd(error);
     };
     stream = parts && bodyStream({ parts, lengthBytes, onEnd: ended });

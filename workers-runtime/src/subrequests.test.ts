@@ -46,10 +46,10 @@ function cluster(countsRequests: boolean) {
 }
 
 test("where requests are counted, a few reads take one each, and many share a WebSocket", async () => {
-  const few = await cluster(true).read(3, 100);
-  assert.deepEqual(few, { master: 3, worker: 0, sockets: 0, retries: 0 });
+  const few = await cluster(true).read(11, 100);
+  assert.deepEqual(few, { master: 11, worker: 0, sockets: 0, retries: 0 });
   const many = await cluster(true).read(60, 100);
-  assert.ok(many.master <= 6 && many.sockets === 1, JSON.stringify(many));
+  assert.ok(many.master <= 14 && many.sockets === 1, JSON.stringify(many));
 });
 
 test("elsewhere, reads open no WebSocket, which would keep a program running", async () => {
@@ -60,7 +60,7 @@ test("elsewhere, reads open no WebSocket, which would keep a program running", a
 test("an address that takes no WebSocket is read by HTTP, and seldom dialled", async () => {
   const { masters, read } = cluster(true);
   masters.at(0).stop();
-  assert.deepEqual(await read(30, 100), { master: 30, worker: 0, sockets: 3, retries: 0 });
+  assert.deepEqual(await read(30, 100), { master: 30, worker: 0, sockets: 2, retries: 0 });
 });
 
 test("long ranges take few of the counted requests, unless the caller wants the workers", async () => {
