@@ -24,6 +24,7 @@ import { secretDefinitionsIn } from "./base/conf/secret_definitions.ts";
 import { createLogger } from "./base/telemetry/logger.ts";
 import { createMetrics } from "./base/telemetry/metrics.ts";
 import { createTelemetry } from "./base/telemetry/telemetry.ts";
+import { holdCode } from "./base/world/held_code.ts";
 import { nodeWorld } from "./base/world/node_world.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
@@ -226,6 +227,8 @@ function stopOnSignal(daemon: Daemon, { telemetry }: DaemonContext): void {
 
 async function run(words: readonly string[]): Promise<void> {
   const given = parseWords(words);
+  const scriptFolder = new URL(".", import.meta.url);
+  holdCode(scriptFolder, ["data_thread.js", "journal_thread.js"]);
   const loaded = load(given);
   exportOthers(loaded);
   const { configuration } = loaded;
@@ -249,7 +252,7 @@ async function run(words: readonly string[]): Promise<void> {
     world,
     upgrade: new Upgrade({ configuration, telemetry, world }),
     fatal,
-    scriptFolder: new URL(".", import.meta.url),
+    scriptFolder,
   };
   context.live.onChange((changed) => {
     if (changed.has(CommonKeys.debug.key) || changed.has(CommonKeys.rockpoolLogLevel.key))

@@ -183,6 +183,7 @@ export function clusterInfoOf(wire: MasterInfo): ClusterInfo {
     startedMs: wire.startTimeMs ?? 0,
     upTimeMs: wire.upTimeMs ?? 0,
     version: wire.version ?? "",
+    rockpoolVersion: wire.rockpoolVersion ?? "",
     isInSafeMode: wire.safeMode ?? false,
     clusterId: wire.clusterId ?? "",
     zookeeperAddresses: wire.zookeeperAddresses ?? [],

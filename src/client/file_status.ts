@@ -122,7 +122,9 @@ export type ClusterInfo = {
   readonly rpcPort: number;
   readonly startedMs: number;
   readonly upTimeMs: number;
+  /** The version of Alluxio whose protocol it speaks. */
   readonly version: string;
+  readonly rockpoolVersion: string;
   readonly isInSafeMode: boolean;
   readonly clusterId: string;
   readonly zookeeperAddresses: readonly string[];

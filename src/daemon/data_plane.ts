@@ -53,8 +53,8 @@ export async function startDataPlane(kind: string, context: DaemonContext): Prom
   };
   await plane.startThreads(options, { countMax: allowed.count, isOnDemand });
   if (kind === "master" && configuration.get(CommonKeys.dataThreads) !== 0 && allowed.count > 0)
-    await allowRequestThread(options);
-  if (S3_DAEMONS.includes(kind) && plane.threadPool === null) await allowSpareThread(options);
+    allowRequestThread(options);
+  if (S3_DAEMONS.includes(kind) && plane.threadPool === null) allowSpareThread(options);
   await startScavenger(plane).catch((error) =>
     log({ kind: "noNativeCalls", reason: messageOf(error) }),
   );

@@ -7,7 +7,6 @@
  * thread, as it does on small hosts and in the simulator.
  * @module
  */
-import { readFile } from "node:fs/promises";
 import { PAGE_BYTES } from "../base/common/limits.ts";
 import type { BlockKernel, Flavour } from "../base/kernels/block_kernel.ts";
 import { JS_BLOCK_KERNEL } from "../base/kernels/block_kernel_js.ts";
@@ -48,8 +47,6 @@ export type ThreadStart = {
   readonly countMax?: number;
   /** Whether only the first starts at once. Default: false. */
   readonly isOnDemand?: boolean;
-  /** The result of `buildOf` when the process started. Default: the present one. */
-  readonly build?: string;
 };
 
 export const PAGE_CRCS: Task<[Payload], Uint32Array> = {
@@ -115,12 +112,8 @@ export class DataPlane {
     const count = Math.min(countMax, this.#shared.layout.offsetBytes / REGION_BYTES - 1);
     if (count < 1) return;
     await probeNode(NODE_FEATURES);
-    const build = start.build ?? (await buildOf(options.script));
-    const startOne = async (region: number) => {
-      if ((await buildOf(options.script)) !== build)
-        throw new Error("Rockpool's files have been replaced since this process started");
-      return DataThread.start({ ...this.#shared, region }, this.pool, options);
-    };
+    const startOne = (region: number) =>
+      DataThread.start({ ...this.#shared, region }, this.pool, options);
     const { onCannotGrow = () => {} } = options;
     this.#threadPool = new ThreadPool(await startOne(1), count, startOne, onCannotGrow);
     if (!isOnDemand) await this.#threadPool.startAll();
@@ -189,11 +182,6 @@ export class DataPlane {
     this.mismatches.set(host, (this.mismatches.get(host) ?? 0) + 1);
     this.onMismatch(peer);
   }
-}
-
-/** An upgrade in place replaces the script. A thread of another build must not start. */
-export async function buildOf(script: URL): Promise<string> {
-  return script.protocol === "file:" ? readFile(script, "utf8") : script.href;
 }
 
 function allocate(flavour: Flavour, lengthBytes: number): SharedMemory["memory"] {

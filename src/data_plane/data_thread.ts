@@ -5,11 +5,13 @@
  * death or hang ends the process, and the process's own recovery takes over.
  * @module
  */
+
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { EventLoopUtilization } from "node:perf_hooks";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { invariant } from "../base/common/invariant.ts";
+import { startThread } from "../base/world/held_code.ts";
 import {
   lendDescriptor,
   nodeCan,
@@ -88,7 +90,7 @@ export class DataThread {
     const socketPipe = sockets && lendDescriptor(sockets.receiver);
     const workerData: ThreadSetup = { ...memory, socketPipe, probedFeatures };
     const name = `data ${memory.region}`;
-    const worker = new Worker(script, { workerData, name, resourceLimits: RESOURCE_LIMITS });
+    const worker = startThread(script, { workerData, name, resourceLimits: RESOURCE_LIMITS });
     const thread = new DataThread(worker, pool, sockets);
     void thread.run(PING);
     await once(worker, "message"); // or its first error

@@ -13,9 +13,9 @@ let isAllowed = false;
 let own: DataThread | null = null;
 
 /** For a daemon without data threads. If the thread cannot start, the main thread does its work. */
-export async function allowRequestThread(options: ThreadOptions): Promise<void> {
+export function allowRequestThread(options: ThreadOptions): void {
   // Before its ports are open, a master may wait for nothing but an answer of this thread.
-  await allowSpareThread({ ...options, keepsAlive: true });
+  allowSpareThread({ ...options, keepsAlive: true });
   isAllowed = true;
 }
 

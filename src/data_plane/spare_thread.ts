@@ -4,7 +4,7 @@
  * @module
  */
 import { dataPlane } from "./current_plane.ts";
-import { buildOf, DataPlane } from "./data_plane.ts";
+import { DataPlane } from "./data_plane.ts";
 import type { DataThread, ThreadOptions } from "./data_thread.ts";
 
 /** Its messages carry their bytes, so it needs no buffers to speak of. */
@@ -13,13 +13,12 @@ const PLANE = { flavour: "js", budgetBytes: 1024 * 1024, threadCount: 1 } as con
 let start: () => Promise<DataThread | null> = async () => null;
 let started: Promise<DataThread | null> | null = null;
 
-export async function allowSpareThread(options: ThreadOptions): Promise<void> {
-  const build = await buildOf(options.script);
+export function allowSpareThread(options: ThreadOptions): void {
   started = null;
   start = async () => {
     try {
       const plane = DataPlane.open(PLANE);
-      await plane.startThreads(options, { build });
+      await plane.startThreads(options);
       return plane.nextThread();
     } catch (error) {
       options.onCannotGrow?.(error);

@@ -105,6 +105,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.WorkerInfo 1001 ejection optional string -",
   "field alluxio.grpc.block.GetWorkerInfoListPOptions 1000 includesEjected optional bool -",
   "field alluxio.grpc.block.BlockHeartbeatPOptions 1010 condition optional rockpool.health.WorkerCondition -",
+  "field alluxio.grpc.meta.MasterInfo 1000 rockpoolVersion optional string -",
   "field alluxio.grpc.meta.BackupPOptions 1000 isForAlluxio optional bool -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1000 writtenFileId optional int64 -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1002 ageMs optional int64 -",

@@ -2,6 +2,7 @@
  * A worker with data threads, in this process, and threads that fail.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -14,6 +15,7 @@ import { pathToFileURL } from "node:url";
 import * as fc from "fast-check";
 import { blockIdOf } from "../../src/base/common/ids.ts";
 import { CHUNK_BYTES, LONG_CHUNK_BYTES } from "../../src/base/common/limits.ts";
+import { Semaphore } from "../../src/base/world/concurrency.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { NextChunk } from "../../src/client/write/next_chunk.ts";
 import { dataPlane, useDataPlane } from "../../src/data_plane/current_plane.ts";
@@ -250,6 +252,7 @@ describe("a worker with data threads", () => {
       { origin, path: "/", headers: { host: "h" } },
       { region: "r", credentials, clock: { systemClockOffset: 0 } },
       { clock: new StoreClock(), onRequest: () => {} },
+      new Semaphore(1),
     );
     const body = Buffer.from("body".repeat(1000));
     const put = (key: string, how: Asking = {}, headers = {}) =>

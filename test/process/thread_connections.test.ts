@@ -71,7 +71,7 @@ test("all threads use the names that the process has resolved", async (t) => {
   await assert.rejects(ask("other.test"), { code: "EAI_AGAIN" });
 });
 
-test("a further thread does not start from the files of another build", async (t) => {
+test("a process goes on with its threads when a further one cannot start", async (t) => {
   const folder = mkdtempSync("dist/tests/build-");
   t.after(() => rmSync(folder, { recursive: true }));
   const script = pathToFileURL(`${folder}/thread.js`);
@@ -84,8 +84,8 @@ test("a further thread does not start from the files of another build", async (t
     Promise.all(Array.from({ length: count }, () => pool.forConnection().thread));
   assert.equal(own.threads.length, 1);
   assert.equal(new Set(await burst(2)).size, 2);
-  appendFileSync(script, "// upgraded");
+  appendFileSync(script, "throw new Error('no more');");
   await burst(3);
   assert.equal(own.threads.length, 2);
-  assert.match(`${failures}`, /files have been replaced/);
+  assert.match(`${failures}`, /no more/);
 });

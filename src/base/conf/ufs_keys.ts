@@ -137,7 +137,7 @@ export const UfsKeys = {
   }),
   s3ThreadsMax: keySpec(`${S3}.threads.max`, integer({ min: 1, max: 1000 }), "40", {
     scope: "SERVER",
-    doc: "Connections of a process to a bucket, for each kind of request. The leader makes a third as many changes there at once, at least 16 and at most 256",
+    doc: "Requests that a process sends to a bucket at once. A worker sends as many again for ranges, and for parts. The leader makes a third as many changes there at once, at least 16 and at most 256",
   }),
   s3SocketTimeout: keySpec(`${S3}.socket.timeout`, POSITIVE_DURATION, "50sec", {
     scope: "SERVER",

@@ -4,8 +4,7 @@
  * other files.
  * @module
  */
-import { createRequire } from "node:module";
-import type * as Sax from "sax";
+import sax from "sax";
 
 export type XmlElement = {
   readonly name: string;
@@ -45,11 +44,9 @@ for (const code of [...Array(0x20).keys(), 0xfffe, 0xffff].slice(1))
 const OPTIONS = { position: true, strictEntities: true } as const;
 
 /** Loaded with the first document, since most processes and threads never read one. */
-let sax: typeof Sax | undefined;
 
 /** @returns the root element @throws XmlSyntaxError */
 export function parseXml(xml: string): XmlElement {
-  sax ??= createRequire(import.meta.url)("sax") as typeof Sax;
   const parser = sax.parser(true, OPTIONS);
   const refuse = (reason: string): never => {
     throw new XmlSyntaxError(reason, parser.line + 1);

@@ -3,13 +3,14 @@
  * (tests, and where there is no bundle for a thread).
  * @module
  */
+
 import {
   MessageChannel,
   type MessagePort,
   receiveMessageOnPort,
-  Worker,
 } from "node:worker_threads";
 import { EXIT, messageOf } from "../../base/common/errors.ts";
+import { startThread } from "../../base/world/held_code.ts";
 import { type NodeFeature, probedFeatures } from "../../base/world/node_internals.ts";
 import { nodeWorld } from "../../base/world/node_world.ts";
 import type { Timers, World } from "../../base/world/ports.ts";
@@ -43,7 +44,7 @@ export function workerThread(scriptUrl: URL, settings: ThreadSettings): ConnectT
   return (onMessage) => {
     const { port1: port, port2 } = new MessageChannel();
     const workerData: ThreadWorkerData = { ...settings, port: port2, probedFeatures };
-    const worker = new Worker(scriptUrl, { workerData, transferList: [port2], name: "journal" });
+    const worker = startThread(scriptUrl, { workerData, transferList: [port2], name: "journal" });
     let isEnding = false;
     const receive = (message: FromThread) => {
       if (message.kind === "closed") isEnding = true;

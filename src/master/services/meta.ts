@@ -2,7 +2,9 @@
  * Services for information about the masters, for backups, and for metrics.
  * @module
  */
+
 import { unreachable } from "../../base/common/invariant.ts";
+import { VERSION } from "../../base/common/version.ts";
 import { MetricType } from "../../network/proto/gen/common.ts";
 import {
   type BackupPStatusInit,
@@ -109,7 +111,7 @@ function masterInfo(ports: MasterServicePorts, filter: readonly MasterInfoField[
     ...(wants(MasterInfoField.SAFE_MODE) && { safeMode: false }),
     ...(wants(MasterInfoField.START_TIME_MS) && { startTimeMs: facts.startedMs }),
     ...(wants(MasterInfoField.UP_TIME_MS) && { upTimeMs: ports.nowMs() - facts.startedMs }),
-    ...(wants(MasterInfoField.VERSION) && { version: PROTOCOL_VERSION }),
+    ...(wants(MasterInfoField.VERSION) && { version: PROTOCOL_VERSION, rockpoolVersion: VERSION }),
     ...(wants(MasterInfoField.WEB_PORT) && { webPort: facts.webPort }),
     ...(wants(MasterInfoField.WORKER_ADDRESSES) && {
       workerAddresses: ports.blocks

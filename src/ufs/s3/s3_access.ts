@@ -9,7 +9,7 @@ import type { CredentialProvider } from "./aws_setup.ts";
 import { s3Agents } from "./s3_agents.ts";
 import type { S3Options } from "./s3_types.ts";
 
-const SOCKETS_MAX = 64;
+export const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;
 
 export const setup = () => import("./aws_setup.ts");

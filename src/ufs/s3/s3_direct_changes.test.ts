@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import assert from "node:assert/strict";
 import type { IncomingHttpHeaders } from "node:http";
 import { type TestContext, test } from "node:test";
@@ -127,4 +128,20 @@ test("a change is not sent without its confirmation, or long after it", async (t
   t.mock.method(Date, "now", () => (nowMs += 1000));
   await bucket.removeOnce("key", "etag", () => void seen.push("?"));
   assert.equal(seen.join(" "), "? ? ? sdk");
+});
+
+test("the SDK and the direct requests share one limit", async (t) => {
+  const { s3, bucket } = await taught(t, { socketsMax: 2 });
+  const senders = new Set<boolean>();
+  let [count, mostCount] = [0, 0];
+  s3.gate = async ({ headers }) => {
+    senders.add(isBySdk(headers));
+    mostCount = Math.max(mostCount, ++count);
+    for (let turn = 0; turn < 200; turn++) await setImmediate();
+    count--;
+    return null;
+  };
+  const keys = ["a", "b", "c", "d", "e", "f"];
+  await Promise.all(keys.flatMap((key) => [bucket.putNew(key, BYTES, "maker"), bucket.put(`${key}2`, BYTES)]));
+  assert.ok(senders.size === 2 && mostCount <= 2, `${mostCount} at once by ${[...senders]}`);
 });

@@ -3,7 +3,9 @@
  * in place where there is none. The thread is told the route once, and again when it changes.
  * @module
  */
+
 import type { S3Client } from "@aws-sdk/client-s3";
+import type { Semaphore } from "../../base/world/concurrency.ts";
 import { withBackoff } from "../../base/world/dialer.ts";
 import { onAbort } from "../../base/world/waiting.ts";
 import type { DataThread } from "../../data_plane/data_thread.ts";
@@ -64,6 +66,7 @@ export class Dispatcher {
   readonly #route: Omit<RouteDefinition, "login">;
   readonly #signing: Signing | null;
   readonly #observers: Observers;
+  readonly #slots: Semaphore;
   /** Null also after a failure, which may have changed the dialer's backoff. */
   #defined: RouteDefinition | null = null;
 
@@ -73,7 +76,9 @@ export class Dispatcher {
     route: Omit<RouteDefinition, "login">,
     signing: Signing | null,
     observers: Observers,
+    slots: Semaphore,
   ) {
+    this.#slots = slots;
     this.#thread = thread;
     this.#route = route;
     this.#signing = signing;
@@ -81,10 +86,18 @@ export class Dispatcher {
   }
 
   /** @throws the errors of `confirm` and of the credentials' provider; no change is then sent */
-  async run<Name extends OperationName>(
+  run<Name extends OperationName>(
     name: Name,
     values: ValuesOf<Name>,
-    { confirm, signal }: Asking = {},
+    asking: Asking = {},
+  ): Promise<ResultOf<Name>> {
+    return this.#slots.run(() => this.#send(name, values, asking), asking.signal);
+  }
+
+  async #send<Name extends OperationName>(
+    name: Name,
+    values: ValuesOf<Name>,
+    { confirm, signal }: Asking,
   ): Promise<ResultOf<Name>> {
     const login = this.#signing && (await loginOf(this.#signing));
     let retract = confirm && (await confirm());

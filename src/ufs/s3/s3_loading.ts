@@ -7,10 +7,11 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { RockpoolError } from "../../base/common/errors.ts";
+import { Semaphore } from "../../base/world/concurrency.ts";
 import { startRequestThread } from "../../data_plane/request_thread.ts";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
-import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
+import { accessConfig, hideNodeWarning, SOCKETS_MAX, setup } from "./s3_access.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { DirectChanges } from "./s3_direct_changes.ts";
 import { DirectParts } from "./s3_direct_parts.ts";
@@ -88,7 +89,9 @@ export async function load(options: S3Options): Promise<Loaded> {
   const client = new sdk.S3Client(config);
   const { requestHandler } = client.config;
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
+  const slots = new Semaphore(options.socketsMax ?? SOCKETS_MAX);
   for (const one of [client, once]) {
+    takeSlots(one, slots);
     noticeErrors(one);
     sendHeadersAsUtf8(one);
     if (onRequest !== undefined) beforeSending(one, onRequest);
@@ -101,7 +104,7 @@ export async function load(options: S3Options): Promise<Loaded> {
   if (attemptsMax > 1) retryWhileThrottled(client);
   const clock = new StoreClock();
   readDates(client, clock);
-  const templates = new Templates(client, { clock, onRequest: onRequest ?? (() => {}) });
+  const templates = new Templates(client, { clock, onRequest: onRequest ?? (() => {}) }, slots);
   const listeners = [onRequest, options.onModeChange] as const;
   return {
     sdk,
@@ -118,6 +121,17 @@ export async function load(options: S3Options): Promise<Loaded> {
       options.onModeChange,
     ),
   };
+}
+
+/** The SDK and the small requests that bypass it have their own connections, but one limit. */
+function takeSlots(client: Client, slots: Semaphore): void {
+  client.middlewareStack.addRelativeTo(
+    <A, R>(next: (args: A) => Promise<R>) =>
+      (args: A) =>
+        slots.run(() => next(args)),
+    // A request is signed and confirmed only after its wait.
+    { name: "slotTaker", relation: "after", toMiddleware: "retryMiddleware" },
+  );
 }
 
 function beforeSending(client: Client, notify: () => void): void {

@@ -4,8 +4,10 @@
  * to connect.
  * @module
  */
+
 import type { Agent } from "node:http";
 import type { S3Client } from "@aws-sdk/client-s3";
+import type { Semaphore } from "../../base/world/concurrency.ts";
 import { threadForRequests } from "../../data_plane/request_thread.ts";
 import { HttpPool } from "../http_pool.ts";
 import { directConnectors } from "./s3_agents.ts";
@@ -57,10 +59,13 @@ export class Templates {
   isProxied = false;
   readonly #config: S3Client["config"];
   readonly #observers: Observers;
+  readonly #slots: Semaphore;
   /** By origin. They outlast templates. */
   readonly #connections = new Map<string, Connections>();
 
-  constructor({ config }: S3Client, observers: Observers) {
+  /** @param slots limit small requests, together with those of the SDK */
+  constructor({ config }: S3Client, observers: Observers, slots: Semaphore) {
+    this.#slots = slots;
     this.#config = config;
     this.#observers = observers;
   }
@@ -82,7 +87,13 @@ export class Templates {
     );
     const credentials = () => this.#config.credentials();
     const signing = region === null ? null : { region, credentials, clock };
-    const small = new Dispatcher(thread, { origin, path, headers }, signing, this.#observers);
+    const small = new Dispatcher(
+      thread,
+      { origin, path, headers },
+      signing,
+      this.#observers,
+      this.#slots,
+    );
     return { ranges, parts, small, path, headers, signing };
   }
 

@@ -15,11 +15,13 @@
  * JSON ```
  * @module
  */
+
 import { fdatasyncSync } from "node:fs";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { codeOf, messageOf } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { BATCH_BYTES_MAX } from "../../../base/common/limits.ts";
+import { startThread } from "../../../base/world/held_code.ts";
 import { SyncError, type WritePart, writeFullySync } from "./file_system.ts";
 
 /** Space for a batch and its descriptors. Larger writes go through libuv's pool. */
@@ -76,7 +78,7 @@ export class DiskThread {
       data: new Uint8Array(new SharedArrayBuffer(DATA_BYTES)),
       encoded,
     };
-    this.#worker = new Worker(scriptUrl, { workerData: workerData(this.#shared), name: "disk" });
+    this.#worker = startThread(scriptUrl, { workerData: workerData(this.#shared), name: "disk" });
     // The thread keeps the process alive only while it writes.
     this.#worker.unref();
     this.#worker.on("error", (error) => this.#onGone(messageOf(error)));

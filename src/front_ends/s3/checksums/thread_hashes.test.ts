@@ -37,7 +37,7 @@ async function startThread(t: TestContext) {
   // In a daemon, connections keep the process alive.
   const alive = setInterval(() => {}, 60_000);
   t.after(() => clearInterval(alive));
-  await allowSpareThread({ script: pathToFileURL(outfile), onFailure: assert.ifError });
+  allowSpareThread({ script: pathToFileURL(outfile), onFailure: assert.ifError });
   return (await spareThread()) ?? assert.fail("the thread has not started");
 }
 
@@ -111,7 +111,7 @@ test("memory moves to the thread, and a body that is given up leaves no endpoint
 
 test("the main thread computes the hashes when no thread can start", async () => {
   const failures: unknown[] = [];
-  await allowSpareThread({
+  allowSpareThread({
     script: new URL("data:text/javascript,throw new Error('no more')"),
     onFailure: assert.ifError,
     onCannotGrow: (error) => failures.push(error),

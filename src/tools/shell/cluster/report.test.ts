@@ -17,6 +17,7 @@ const INFO: ClusterInfo = {
   upTimeMs: (24 * 60 + 42) * 1000,
   version: "2.9.4",
   isInSafeMode: false,
+  rockpoolVersion: "1.2.3",
   clusterId: "",
   zookeeperAddresses: [],
   isRaftJournal: true,
@@ -77,7 +78,8 @@ test("summaryLines() prints Alluxio's report", () => {
         Tier: MEM  Size: 2048.00MB
     Used Capacity: 256.00MB
         Tier: MEM  Size: 256.00MB
-    Free Capacity: 1792.00MB`,
+    Free Capacity: 1792.00MB
+    Served By: Rockpool 1.2.3`,
   );
 });
 

@@ -109,6 +109,8 @@ export function summaryLines(info: ClusterInfo, workers: readonly WorkerStatus[]
   lines.push(...amountLines("Total Capacity", capacity, sumOnTiers(live, capacityTiers)));
   lines.push(...amountLines("Used Capacity", used, sumOnTiers(live, usedTiers)));
   lines.push(`    Free Capacity: ${formatSize(capacity - used)}`);
+  // Last, and without the word by which scripts find Alluxio's version.
+  lines.push(`    Served By: Rockpool ${info.rockpoolVersion}`.trimEnd());
   return lines;
 }
 
@@ -196,6 +198,7 @@ export function summaryJson(
     started: formatTime(info.startedMs),
     uptime: formatUptime(info.upTimeMs),
     version: info.version,
+    rockpoolVersion: info.rockpoolVersion,
     safeMode: info.isInSafeMode,
     zookeeperEnabled: info.zookeeperAddresses.length > 0,
     zookeeperAddress: info.zookeeperAddresses,
