@@ -64,16 +64,18 @@ export type LocalRange = {
   readonly reusesMemory: boolean;
   /** Whether the file is on a file system in memory, so that a read cannot stall. */
   readonly isInMemory?: boolean | undefined;
+  /** Those of its pages, if it begins with one. Default: those beside the block's file. */
+  readonly crcs?: Uint32Array;
 };
 
 /** Reads blocks of a worker on this host from its disk, with their checksums verified. */
 export interface LocalBlockPort {
   /**
    * The bytes of a range in order, exactly `lengthBytes` in all.
-   * @param path the block's file, as the worker names it
+   * @param paths the names that the block's file may have, as the worker gives them
    * @throws any error when this process cannot read the file, or it is damaged
    */
-  read(path: string, range: LocalRange): AsyncIterable<Uint8Array>;
+  read(paths: readonly string[], range: LocalRange): AsyncIterable<Uint8Array>;
 }
 
 export type Signal = AbortSignal | null;

@@ -37,7 +37,7 @@ async function bytesOf(
 ) {
   const range = { blockId, startBytes: start, lengthBytes: end - start, reusesMemory };
   const pieces: Uint8Array[] = [];
-  for await (const piece of blocks.read(path, range))
+  for await (const piece of blocks.read([path], range))
     pieces.push(reusesMemory ? Buffer.from(piece) : piece);
   return Buffer.concat(pieces);
 }

@@ -3,10 +3,12 @@
  * that the worker keeps beside them, so this process needs the rights to read both.
  * @module
  */
+
 import { readSync } from "node:fs";
 import { type FileHandle, open, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { messageOf, RockpoolError } from "../base/common/errors.ts";
+import type { BlockId } from "../base/common/ids.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../base/common/limits.ts";
 import { pageCountOf } from "../base/kernels/block_kernel.ts";
 import { copyOf } from "../base/kernels/copy_bytes.ts";
@@ -56,15 +58,15 @@ export class LocalBlocks implements LocalBlockPort {
   /** The pieces that all readers have asked for. */
   #pieceCount = 0;
 
-  async *read(path: string, range: LocalRange): AsyncGenerator<Uint8Array, void, undefined> {
-    const { blockId, startBytes, lengthBytes, reusesMemory, isInMemory = false } = range;
-    const side = await readFile(join(dirname(path), "checksums", basename(path)));
-    const checksums = decodePageChecksums(side);
+  async *read(
+    paths: readonly string[],
+    range: LocalRange,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    const { startBytes, lengthBytes, reusesMemory, isInMemory = false } = range;
+    const checksums = await checksumsOf(paths[0] ?? "", range);
     const endBytes = startBytes + lengthBytes;
-    if (checksums.blockId !== blockId || checksums.lengthBytes < endBytes)
-      throw new RockpoolError("DATA_LOSS", `The checksums beside ${path} are of another block`);
     const source = isInMemory ? "tmpfs" : libc === null ? "device" : "pageCache";
-    const block: OpenBlock = { file: await open(path, "r"), checksums, source };
+    const block: OpenBlock = { file: await openFirst(paths), checksums, source };
     const earlierCount = this.#pieceCount;
     const reads: Promise<Payload>[] = [];
     try {
@@ -87,6 +89,27 @@ export class LocalBlocks implements LocalBlockPort {
       await block.file.close();
     }
   }
+}
+
+function openFirst([path = "", ...others]: readonly string[]): Promise<FileHandle> {
+  const opening = open(path, "r");
+  return others.length === 0 ? opening : opening.catch(() => openFirst(others));
+}
+
+async function checksumsOf(path: string, range: LocalRange): Promise<PageChecksums> {
+  const { blockId, startBytes, lengthBytes } = range;
+  const endBytes = startBytes + lengthBytes;
+  if (range.crcs !== undefined) {
+    const crcs = new Uint32Array(pageCountOf(endBytes));
+    crcs.set(range.crcs, startBytes / PAGE_BYTES);
+    return { blockId: blockId as BlockId, lengthBytes: endBytes, crcs };
+  }
+  const stored = decodePageChecksums(
+    await readFile(join(dirname(path), "checksums", basename(path))),
+  );
+  if (stored.blockId !== blockId || stored.lengthBytes < endBytes)
+    throw new RockpoolError("DATA_LOSS", `The checksums beside ${path} are of another block`);
+  return stored;
 }
 
 /**

@@ -76,6 +76,7 @@ import { namingUsers } from "./streams/named_users.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { prefetchTable } from "./streams/prefetch_service.ts";
+import { localReadsTable } from "./streams/read_in_place.ts";
 import { StoreFiles } from "./streams/store_files.ts";
 import { StreamedObjects } from "./streams/streamed_objects.ts";
 
@@ -370,20 +371,10 @@ async function open(
   const persister = new Persister({ ...shared, leader, fetcher, files });
   const server = openServer(options, deps);
   const workerId = () => leader.ownId();
-  server.addService(
-    blockWorkerTable({
-      ...shared,
-      leader,
-      timers,
-      fetcher,
-      router,
-      jobs,
-      persister,
-      isOwn,
-      isWorker: (address) => members.has(address),
-      workerId,
-    }),
-  );
+  const reading = { ...shared, leader, timers, fetcher, router, jobs, isOwn };
+  const isWorker = (address: BlockAddress) => members.has(address);
+  server.addService(blockWorkerTable({ ...reading, persister, isWorker, workerId }));
+  server.addService(localReadsTable(reading));
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(storedHeadersTable({ access, storeFiles, mounts, clock, timers }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));

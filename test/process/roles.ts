@@ -111,6 +111,7 @@ function requestFor(name: string, { path, blockId }: File, caller: string): unkn
     Load: { options: { tag: "", positionShort: false } },
     Prefetch: { blocks: [{ blockId, ufs: {} }] },
     ReadBlock: { blockId, offset: 0, length: 1 },
+    ReadInPlace: { blockId, offset: 0, length: 1 },
     SetAcl: { path, action: fileSystemMaster.SetAclAction.REMOVE_ALL, entries: [] },
     WriteBlock: { command: { id: blockId, type: blockWorker.RequestType.ALLUXIO_BLOCK } },
   };

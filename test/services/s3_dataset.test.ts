@@ -249,6 +249,24 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     atMost((await costOf([10, 11, 12, 13, 14, 15], header)).bytes, 6 * 70_000);
   });
 
+  test("a long cold read on the worker's host takes the bytes from the cache's file", async () => {
+    const content = randomBytes(100 * MiB + 3);
+    const path = (await data.copies(content, 2))();
+    const sentBytes = async () => {
+      const url = `http://localhost:${mounted.cluster.node("worker", 1).webPort}/metrics/json/`;
+      const text = await (await fetch(url)).text();
+      return Number(
+        /"Worker\.BytesReadRemote[^"]*"\s*:\s*\{\s*"count"\s*:\s*(\d+)/.exec(text)?.[1],
+      );
+    };
+    assert.ok(content.equals(await readFile(mounted.at(`${path}/0`))));
+    await store.takeCounts();
+    const before = await sentBytes();
+    assert.ok(content.equals(await readFile(mounted.at(`${path}/1`))));
+    atMost((await sentBytes()) - before, 2 * MiB);
+    atMost((await store.takeCounts()).bytes, 1.1 * content.length);
+  });
+
   test("fs load makes one call for 20 files, and fetches each once", async () => {
     const path = fresh();
     await readdir(mounted.at(path));

@@ -52,6 +52,8 @@ const SENDING_AHEAD_MAX = 24;
 const STARTING_EARLY_SHARE = 2 / 3;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */
 const LOCAL_BYTES_MIN = 1024 * 1024;
+/** For shorter ranges of uncached blocks, the wait for the cache costs more than a stream. */
+const IN_PLACE_BYTES_MIN = 16 * 1024 * 1024;
 /** Pauses between two rounds over all workers. The pause doubles up to the maximum. */
 const ROUND_PAUSE_MIN_MS = 50;
 const ROUND_PAUSE_MAX_MS = 2000;
@@ -83,7 +85,11 @@ export type BlockRange = {
   readonly lengthBytes: number;
 };
 
-type Source = ReadSource & { readonly routing?: Routing; readonly sourceId?: bigint | undefined };
+type Source = ReadSource & {
+  readonly routing?: Routing;
+  readonly sourceId?: bigint | undefined;
+  readonly isOwner?: boolean;
+};
 type OpenedSource = Source & { readonly isFromDisk: boolean };
 
 const keyOf = ({ address }: ReadSource) => addressKey(address);
@@ -294,7 +300,7 @@ export class BlockReader {
     );
     const { address } = source;
     const chunks = isFromDisk
-      ? new LocalChunks(this.#context, address, request)
+      ? new LocalChunks(this.#context, address, request, source.isHolder)
       : new BlockChunks(
           this.#context.workerPort.bidi(address, readBlockCall, null),
           request,
@@ -370,9 +376,12 @@ export class BlockReader {
   }
 
   /** Whether to read past the worker: on its host, if the range is worth the extra request. */
-  #isReadHere({ isHolder, isLocal }: ReadSource, lengthBytes: number): boolean {
-    const isOffered = this.#canReadHere && this.#context.localBlocks !== undefined;
-    return isOffered && isHolder && isLocal && lengthBytes >= LOCAL_BYTES_MIN;
+  #isReadHere({ isHolder, isLocal, isOwner }: Source, lengthBytes: number): boolean {
+    if (!isLocal || !this.#canReadHere || this.#context.localBlocks === undefined) return false;
+    if (isHolder) return lengthBytes >= LOCAL_BYTES_MIN;
+    // Only an owner is sure to cache what it fetches. A stream after a seek may want only a page.
+    const isFromStart = this.#range.startBytes + this.#doneBytes === 0;
+    return isOwner === true && isFromStart && lengthBytes >= IN_PLACE_BYTES_MIN;
   }
 
   #request({ routing, sourceId }: Source, offset: number, length: number) {
@@ -428,14 +437,16 @@ export class BlockReader {
     const [best] = sources;
     if (best === undefined) return sources;
     const address = localRelay({ id, best }, await this.#context.workers.list(this.#signal), here);
-    if (address === null || !(await cachesPassively(this.#file.path, this.#signal)))
-      return sources.with(0, { routing: Routing.FORWARD, ...best });
     const [owner] = byOwnership(id, workers);
+    const isOwner =
+      best.isLocal && owner !== undefined && addressKey(owner.address) === keyOf(best);
+    if (address === null || !(await cachesPassively(this.#file.path, this.#signal)))
+      return sources.with(0, { routing: Routing.FORWARD, isOwner, ...best });
     const isAtOwner = locations.some(({ workerId }) => workerId === owner?.id);
     const holder = isAtOwner ? undefined : locations.find((one) => !isLocal(one.address, here));
     const local = best.isLocal ? best : { address, isHolder: false, isLocal: true };
     const others = sources.filter((one) => keyOf(one) !== addressKey(address));
-    return [{ routing: Routing.COPY, sourceId: holder?.workerId, ...local }, ...others];
+    return [{ routing: Routing.COPY, sourceId: holder?.workerId, isOwner, ...local }, ...others];
   }
 
   /** @param open the sources whose streams go on */

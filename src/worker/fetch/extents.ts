@@ -58,6 +58,8 @@ export type Extent = Span & {
   users: number;
   /** Whether no later reader needs it. */
   isSpent: boolean;
+  /** Whether a reader has come to its end. */
+  isRead?: boolean;
   /** Whether it was cached before its reader came to its end. */
   isUnread?: boolean;
 };
@@ -187,6 +189,7 @@ export class Extents {
       }
       const early = progress.state === "ended" ? null : progress.pieces;
       const range = early === null ? await extent.fetched : { pieces: early, isFromPeer: true };
+      extent.isRead ||= span.endBytes >= extent.endBytes;
       extent.isSpent ||= !isAwaited && span.endBytes >= extent.endBytes;
       return { pieces: coalesced(sliceAll(range.pieces, from, to)), isFromPeer: range.isFromPeer };
     } finally {
@@ -240,7 +243,7 @@ export class Extents {
     );
     // Small files are read ahead long before their readers come.
     const isLong = purpose === "readAhead" && lengthBytes > CHUNK_BYTES && !range.isFromPeer;
-    extent.isUnread = isLong && !extent.isSpent;
+    extent.isUnread = isLong && extent.isRead !== true;
     extent.isSpent = true;
     return null;
   }

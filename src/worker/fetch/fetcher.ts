@@ -60,6 +60,8 @@ export type Demand = Span & {
   readonly firstBytes: number;
   /** Its job reads whole files, so the ranges need not begin short. */
   readonly isScan?: boolean;
+  /** Its reader will ask again for bytes that cannot be cached. */
+  readonly isInPlace?: boolean;
 };
 
 /** Ranges begin before `untilBytes` and end by `limitBytes`, which are positions of the file. */
@@ -116,7 +118,7 @@ export class Fetcher {
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
     if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes);
     const served = { ...demand, endBytes: Math.min(demand.endBytes, extent.endBytes) };
-    const reading = this.#serve(block, extent, served);
+    const reading = this.#serve(block, extent, served, demand.isInPlace);
     this.#follow(run, block, served);
     return reading;
   }
@@ -190,8 +192,13 @@ export class Fetcher {
   }
 
   /** Resolves when those bytes of a block that have arrived are cached, or cannot be. */
-  async settled(block: ColdBlock): Promise<void> {
-    const arrived = this.#extents.of(block).filter(({ range }) => range !== null);
+  async settled(
+    block: ColdBlock,
+    span: Span = { startBytes: 0, endBytes: Infinity },
+  ): Promise<void> {
+    const isWanted = ({ range, startBytes, endBytes }: Extent) =>
+      range !== null && startBytes < span.endBytes && span.startBytes < endBytes;
+    const arrived = this.#extents.of(block).filter(isWanted);
     await Promise.all(arrived.map(({ settled }) => settled));
   }
 

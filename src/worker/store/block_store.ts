@@ -490,6 +490,19 @@ export class BlockStore {
     return entry !== undefined && this.#directories.isInMemory(entry);
   }
 
+  /** The names that the file of some cached bytes has now, and will have as a whole block. */
+  fileOf(id: BlockId, blockBytes: number, span: { startBytes: number; endBytes: number }) {
+    const partialId = partialIdOf(id);
+    const pages = this.partial.pagesOf(id, blockBytes);
+    const hasPages = pages?.endOf("cached", span.startBytes, span.endBytes) === span.endBytes;
+    const entry = this.#tiers.get(id) ?? (hasPages ? this.#tiers.get(partialId) : undefined);
+    if (entry === undefined || this.#packed(id) !== null) return null;
+    const paths = [...new Set([entry.id, id])].map((one) =>
+      this.#directoryOf(entry.directory).dataPath(one),
+    );
+    return { paths, isInMemory: this.#directories.isInMemory(entry) };
+  }
+
   /** Keeps a block from being evicted until `release`. Null when it is in no tier. */
   hold(blockId: BlockId): BlockHold | null {
     const entry = this.#tiers.get(blockId);

@@ -30,13 +30,8 @@ export function demandOf(
   const isExact =
     range.endBytes < block.lengthBytes || (range.startBytes === 0 && !range.isOfAlluxio);
   const promisedBytes = isExact ? Math.min(range.endBytes, block.lengthBytes) : 0;
-  return {
-    startBytes,
-    endBytes,
-    promisedBytes,
-    firstBytes: range.startBytes,
-    isScan: range.isScan,
-  };
+  const { startBytes: firstBytes, isScan, isInPlace } = range;
+  return { startBytes, endBytes, promisedBytes, firstBytes, isScan, isInPlace };
 }
 
 export function isOfPeer({ routing }: BlockRange): boolean {

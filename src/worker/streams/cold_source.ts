@@ -9,6 +9,7 @@ import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { ColdBlock } from "../fetch/cold_block.ts";
 import type { Fetched } from "../fetch/extents.ts";
+import type { Span } from "../fetch/ordered_read.ts";
 import { demandOf, firstBatchOf, isOfPeer, readCached, takeUnread } from "./cached_batch.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./read_types.ts";
 
@@ -47,6 +48,10 @@ export class ColdSource implements BlockSource {
       return batch ?? this.#batchOf(await fetcher.read(block, demandOf(range, block, span)));
     if (batch !== null) return { ...batch, origin: this.#origin };
     return this.#batchOf(await fetcher.readForPeer(block, span, this.endBytes));
+  }
+
+  settled(span: Span): Promise<void> {
+    return this.#deps.fetcher.settled(this.#block, span);
   }
 
   async close(): Promise<void> {

@@ -11,15 +11,15 @@
 
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import type { BlockId } from "../../base/common/ids.ts";
+import { invariant } from "../../base/common/invariant.ts";
 import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { CHUNK_TAG } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload, releaseAll } from "../../data_plane/payload.ts";
-import type { ReadRequest } from "../../network/proto/gen/block_worker.ts";
 import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { FramedChunk } from "../../network/rpc/chunks.ts";
 import type { ReadMessage } from "../../network/rpc/read_messages.ts";
-import type { BidiHandler, CallContext, Outbound } from "../../network/rpc/service.ts";
+import type { BidiHandler, CallContext } from "../../network/rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import {
   type Metered,
@@ -51,7 +51,7 @@ function readerOf(range: BlockRange, context: CallContext, usage: UsageMeter): R
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
-function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
+export function rangeOf(request: Partial<ReadMessage>): BlockRange {
   const { blockId, offset = 0, length = 0, chunkSize } = request;
   if (blockId === undefined || offset < 0 || length <= 0)
     throw new RockpoolError(
@@ -72,6 +72,7 @@ function rangeOf(request: ReadRequest & Partial<ReadMessage>): BlockRange {
     // Checksums that are computed for a part of a page would cover up its damage.
     isVerifiedByReader: wantsChecksums && !request.suspectsDamage && chunkBytes % PAGE_BYTES === 0,
     isScan: request.isScan === true,
+    isInPlace: false,
     ufs: request.openUfsBlockOptions ?? null,
     routing: request.routing ?? Routing.DIRECT,
     sourceId: request.sourceId,
@@ -87,6 +88,11 @@ export type OtherCopies = {
   isOwn(address: BlockAddress): boolean;
 };
 
+/** Sends the next bytes of a read. @returns false when the transport's buffer is full */
+export type Send = (data: Payload, positionBytes: number, source: BlockSource) => Promise<boolean>;
+
+export type Reply = { readonly send: Send; drained(): Promise<void> };
+
 export function readBlockHandler(
   deps: ReadDeps & OtherCopies & Metered,
 ): BidiHandler<ReadMessage, FramedChunk> {
@@ -95,27 +101,48 @@ export function readBlockHandler(
     const first = await iterator.next();
     if (first.done === true) return;
     const asked = rangeOf(first.value);
-    const knowsRefusals = first.value.knowsRefusals === true;
-    const fail = (error: unknown) => Promise.reject(knowsRefusals ? error : forJava(error));
-    const ufs = await deps.access.read(context, asked.blockId, asked.ufs).catch(fail);
-    const range = { ...asked, ufs };
-    if (first.value.promote === true) deps.store.promote(range.blockId);
-    const progress = new ReadProgress();
-    void progress.follow(iterator); // never rejects; ends with the client's stream
-    deps.counters.readsActive += activeCountOf(range);
-    const read = new BlockRead(range, progress, out, context, deps);
-    try {
-      await read.run();
-    } catch (error) {
-      const isArchived = error instanceof StoreError && error.isArchived;
-      const isFinal = isArchived && !(await isElsewhere(range.blockId, deps));
-      await fail(isFinal ? archived(error, knowsRefusals) : error);
-    } finally {
-      deps.counters.readsActive -= activeCountOf(range);
-      read.count();
-      await read.close();
-    }
+    const send: Send = async (data) => {
+      const crcs = asked.wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
+      const hasCapacity = out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
+      deps.counters.bytesSent += data.length;
+      return hasCapacity;
+    };
+    const reply = { send, drained: () => out.drained() };
+    await serveRead({ ...first.value, asked, later: iterator }, reply, context, deps);
   };
+}
+
+type Request = Partial<Pick<ReadMessage, "knowsRefusals" | "promote">> & {
+  readonly asked: BlockRange;
+  /** The client's further messages. */
+  readonly later: Parameters<ReadProgress["follow"]>[0];
+};
+
+export async function serveRead(
+  { asked, later, knowsRefusals = false, promote }: Request,
+  reply: Reply,
+  context: CallContext,
+  deps: ReadDeps & OtherCopies & Metered,
+): Promise<void> {
+  const fail = (error: unknown) => Promise.reject(knowsRefusals ? error : forJava(error));
+  const ufs = await deps.access.read(context, asked.blockId, asked.ufs).catch(fail);
+  const range = { ...asked, ufs };
+  if (promote === true) deps.store.promote(range.blockId);
+  const progress = new ReadProgress();
+  void progress.follow(later); // never rejects; ends with the client's stream
+  deps.counters.readsActive += activeCountOf(range);
+  const read = new BlockRead(range, progress, reply, context, deps);
+  try {
+    await read.run();
+  } catch (error) {
+    const isArchived = error instanceof StoreError && error.isArchived;
+    const isFinal = isArchived && !(await isElsewhere(range.blockId, deps));
+    await fail(isFinal ? archived(error, knowsRefusals) : error);
+  } finally {
+    deps.counters.readsActive -= activeCountOf(range);
+    read.count();
+    await read.close();
+  }
 }
 
 /**
@@ -146,7 +173,7 @@ function archived(error: StoreError, knowsRefusals: boolean): RockpoolError {
 class BlockRead {
   readonly #range: BlockRange;
   readonly #progress: ReadProgress;
-  readonly #out: Outbound<FramedChunk>;
+  readonly #reply: Reply;
   readonly #deps: ReadDeps & Metered;
   readonly #context: CallContext;
   readonly #reader: Reader;
@@ -164,7 +191,7 @@ class BlockRead {
   constructor(
     range: BlockRange,
     progress: ReadProgress,
-    out: Outbound<FramedChunk>,
+    reply: Reply,
     context: CallContext,
     deps: ReadDeps & Metered,
   ) {
@@ -173,7 +200,7 @@ class BlockRead {
     this.#lapMs = deps.usage.clock.monotonicMs();
     this.#range = range;
     this.#progress = progress;
-    this.#out = out;
+    this.#reply = reply;
     this.#deps = deps;
     this.#position = range.startBytes;
   }
@@ -257,16 +284,15 @@ class BlockRead {
   }
 
   async #sendPiece(piece: Payload): Promise<void> {
-    const { chunkBytes, wantsChecksums } = this.#range;
+    const [{ chunkBytes }, source] = [this.#range, this.#source];
+    invariant(source !== null, "bytes are sent while their source is open");
     for (let at = 0; at < piece.length; at += chunkBytes) {
       await this.#progress.allows(this.#position);
       if (this.#progress.isEnough) return;
       using data = piece.slice(at, at + chunkBytes);
-      const crcs = wantsChecksums ? (data.crcs ?? (await dataPlane().crcsOf(data))) : null;
-      const hasCapacity = this.#out.send(FramedChunk.of(CHUNK_TAG.read, data, crcs));
+      const hasCapacity = await this.#reply.send(data, this.#position, source);
       this.#position += data.length;
-      this.#deps.counters.bytesSent += data.length;
-      if (!hasCapacity) await Promise.race([this.#out.drained(), this.#progress.over]);
+      if (!hasCapacity) await Promise.race([this.#reply.drained(), this.#progress.over]);
     }
   }
 

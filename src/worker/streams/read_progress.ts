@@ -22,7 +22,7 @@ export class ReadProgress {
   readonly over = this.#ended.wait();
 
   /** Reads the client's messages until its stream ends. Never rejects. */
-  async follow(requests: AsyncIterator<ReadRequest>): Promise<void> {
+  async follow(requests: AsyncIterator<Pick<ReadRequest, "offsetReceived">>): Promise<void> {
     try {
       for (;;) {
         const next = await requests.next();

@@ -2,6 +2,7 @@
  * The types that the sources of a read share.
  * @module
  */
+
 import type { BlockId } from "../../base/common/ids.ts";
 import type { Timers } from "../../base/world/ports.ts";
 import type { Payload } from "../../data_plane/payload.ts";
@@ -9,6 +10,7 @@ import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
 import type { Origin } from "../api/usage_meter.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
+import type { Span } from "../fetch/ordered_read.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { RoutedRequest, Router } from "../peers/router.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -38,6 +40,8 @@ export type BlockRange = RoutedRequest & {
   /** Whether the reader alone compares the checksums of cached pages. */
   readonly isVerifiedByReader: boolean;
   readonly isScan: boolean;
+  /** Whether the client takes the bytes from the cache's files. */
+  readonly isInPlace: boolean;
   readonly ufs: OpenUfsBlockOptions | null;
 };
 
@@ -55,6 +59,8 @@ export interface BlockSource {
    * than expected.
    */
   read(positionBytes: number): Promise<Batch | null>;
+  /** Resolves when bytes that were read are cached, or cannot be. Left out: they are. */
+  settled?(span: Span): Promise<void>;
   /** Must not be called while `read` runs. */
   close(): Promise<void>;
 }
