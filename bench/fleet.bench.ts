@@ -6,8 +6,8 @@
  * - `pooling`: they share shuffled epochs over 70 % and 150 % of their caches together.
  * - `persist`: one host, and then four, write files of 512 KiB until the bucket has them.
  *
- * `--hosts=N` (8), `--rate=MB` (8), `--rounds=N` of the fan-out (3). With `--only=PART` or
- * `--routes=A,B`, no result is stored.
+ * `--hosts=N` (8), `--rate=MB` (8), `--rounds=N` of the fan-out (3), `--epochs=N` (3). With
+ * `--only=PART` or `--routes=A,B`, no result is stored.
  * Needs root, FUSE, iproute2, nftables, Go, a JDK and Maven.
  * @module
  */
@@ -108,14 +108,14 @@ async function measure(bed: Bed, bytes: number, readBytes: number, reads: () => 
 
 async function fanOut(running: Running): Promise<Row[]> {
   const { data, fleet, master, hosts } = running;
-  const [warmUp, model] = [(await data.oneFile(4 * MiB))(1), (await data.oneFile(MODEL_BYTES))(1)];
+  const [small, model] = [(await data.oneFile(4 * MiB))(1), (await data.oneFile(MODEL_BYTES))(1)];
   const plans = ROUTES.filter((route) => isSelected("routes", route)).map((route) => {
-    return { route, first: warmUp.fresh(), cold: model.fresh(), loaded: model.fresh() };
+    return { route, first: small.fresh(), cold: model.fresh(), loaded: model.fresh() };
   });
   const rows: Row[] = [];
   for (const { route, first, ...paths } of plans) {
     const readers = await startReaders(route, running);
-    await Promise.all(readers.map((reader) => reader.run(warmUp, first)));
+    await Promise.all(readers.map((reader) => reader.run(small, first)));
     for (const [state, path] of Object.entries(paths).slice(0, route === "no cache" ? 1 : 2)) {
       if (state === "loaded") await fleet.run(master, "fs", "load", path);
       const reads = () => readers.map((reader) => reader.run(model, path));
@@ -139,6 +139,16 @@ async function medianFanOut(bed: Bed): Promise<Row[]> {
   });
 }
 
+/** All processes load and compile their code on cores that real hosts would not share. */
+async function warmUp({ data, fleet, master }: Running, readers: readonly Reader[]): Promise<void> {
+  const [sample, count] = [randomBytes(4096), 64];
+  const fresh = await data.copies(sample, count);
+  const workload = { work: "some", count, expected: count * crc32(sample), bytes: 0, fresh };
+  const pathsIn = (folder: string) => Array.from({ length: count }, (_, at) => `${folder}/${at}`);
+  await Promise.all(readers.map((reader) => reader.run(workload, pathsIn(fresh()).join())));
+  await fleet.run(master, "fs", "free", "/");
+}
+
 /** By the library, since the kernel would cache a mount's files, too. */
 async function pooling(running: Running, percent: number): Promise<Row[]> {
   const { data, hosts } = running;
@@ -151,7 +161,8 @@ async function pooling(running: Running, percent: number): Promise<Row[]> {
   const rows: Row[] = [];
   for (const route of ["no cache", "library"]) {
     const readers = await startReaders(route, running);
-    for (const epoch of [1, 2, 3]) {
+    await warmUp(running, readers);
+    for (let epoch = 1; epoch <= numberFlag("epochs", 3); epoch++) {
       const rank = (name: number) => Number(mixBits(BigInt(epoch * total + name)));
       const names = [...Array(total).keys()].sort((a, b) => rank(a) - rank(b));
       const paths = names.map((name) => `${folder}/${name}`);

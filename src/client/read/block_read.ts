@@ -14,7 +14,7 @@
 
 import { isRockpoolError, RockpoolError, type StatusName } from "../../base/common/errors.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { READ_WINDOW_BYTES } from "../../base/common/limits.ts";
+import { PAGE_BYTES, READ_WINDOW_BYTES } from "../../base/common/limits.ts";
 import { mark } from "../../base/common/marks.ts";
 import { orNull } from "../../base/common/or_null.ts";
 import { byOwnership } from "../../base/common/placement.ts";
@@ -379,9 +379,9 @@ export class BlockReader {
   #isReadHere({ isHolder, isLocal, isOwner }: Source, lengthBytes: number): boolean {
     if (!isLocal || !this.#canReadHere || this.#context.localBlocks === undefined) return false;
     if (isHolder) return lengthBytes >= LOCAL_BYTES_MIN;
-    // Only an owner is sure to cache what it fetches. A stream after a seek may want only a page.
-    const isFromStart = this.#range.startBytes + this.#doneBytes === 0;
-    return isOwner === true && isFromStart && lengthBytes >= IN_PLACE_BYTES_MIN;
+    const isAligned = (this.#range.startBytes + this.#doneBytes) % PAGE_BYTES === 0;
+    // Only an owner is sure to cache what it fetches.
+    return isOwner === true && isAligned && lengthBytes >= IN_PLACE_BYTES_MIN;
   }
 
   #request({ routing, sourceId }: Source, offset: number, length: number) {
