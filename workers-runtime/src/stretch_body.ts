@@ -11,9 +11,6 @@ import {
 import type { Deadline } from "./deadline.ts";
 import { unavailable } from "./edge_error.ts";
 
-/** After a read that took less, the next one waits for a whole stretch. */
-const FAST_MS = 50;
-
 /**
  * Reads into the given memory.
  * @returns the filled memory, perhaps as a new object; empty at the end
@@ -24,16 +21,11 @@ type Fill = (buffer: Memory) => Promise<Memory>;
 function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel(): Promise<void> } {
   try {
     const reader = body.getReader({ mode: "byob" });
-    let lastMs = Infinity;
     const fill: Fill = async (buffer) => {
       // Without a minimum, workerd returns each packet by itself. A large one would make a slow
       // link look silent. The room ends with a header that the last stretch does not have.
-      const mostBytes = lastMs < FAST_MS ? Infinity : 32_768;
-      const min = Math.max(1, Math.min(buffer.length - STRETCH_HEADER_BYTES, mostBytes));
-      const begunMs = Date.now();
-      const { value = new Uint8Array(0) } = await reader.read(buffer, { min });
-      if (min >= 32_768) lastMs = Date.now() - begunMs;
-      return value;
+      const min = Math.max(1, Math.min(buffer.length - STRETCH_HEADER_BYTES, 32_768));
+      return (await reader.read(buffer, { min })).value ?? new Uint8Array(0);
     };
     return { fill, cancel: () => reader.cancel() };
   } catch {
