@@ -108,6 +108,28 @@ describe("passthrough from a RAM disk", { skip }, () => {
     }
   });
 
+  test("a path's larger block size makes a stored file one block", async () => {
+    const folder = join(mounted.cluster.dir, "shards");
+    const sizes = { large: "1GB", small: "1KB" };
+    for (const [name, size] of Object.entries(sizes)) {
+      mkdirSync(join(folder, name), { recursive: true });
+      writeFileSync(join(folder, name, "shard"), "bytes");
+      const property = `alluxio.user.block.size.bytes.default=${size}`;
+      await mounted.cluster.cli(
+        "fsadmin",
+        "pathConf",
+        "add",
+        "--property",
+        property,
+        `/shards/${name}`,
+      );
+    }
+    await mounted.files.mount("/shards", folder);
+    const sizeOf = async (name: string) =>
+      (await mounted.files.getStatus(`/shards/${name}/shard`)).blockSizeBytes;
+    assert.deepEqual([await sizeOf("large"), await sizeOf("small")], [1024 * MiB, 64 * MiB]);
+  });
+
   test("a lock fails where it would have to show a newer version", async () => {
     const run = promisify(execFile)("python3", ["-c", LOCK, at(await cached("/db"), FOR_ALL)]);
     await assert.rejects(run, /Stale file handle/);

@@ -43,7 +43,7 @@ export const UserKeys = {
   ),
   blockSize: keySpec("alluxio.user.block.size.bytes.default", DATASIZE, "64MB", {
     scope: "CLIENT",
-    doc: "Block size of new files",
+    doc: "Block size of new files. Files from a store get the masters' value, or their path's if that is larger",
   }),
   metadataSyncInterval: keySpec("alluxio.user.file.metadata.sync.interval", DURATION, "1min", {
     scope: "CLIENT",

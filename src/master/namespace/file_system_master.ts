@@ -149,7 +149,7 @@ export type NamespaceServices = {
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
   const { journal, state, openUfs, world, findReceipt, findBlock } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
-  const { loadedBlockSizeBytes: blockSizeBytes, umask, localHost } = options;
+  const { umask, localHost } = options;
   const leader: LeaderParts = {
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),
@@ -187,7 +187,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
 
   const settings = new PathSettings(state.view, options);
   const shown = new ShownVersions({ ...leader, settings });
-  const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, settings, shown };
+  const stores = { ...leader, intents, reclaimer, waits, staging, settings, shown };
   const loader = new UfsLoader(stores);
   const persistQueue: JournaledPersistQueue = new JournaledPersistQueue({ ...stores, openUploads });
   const writeBack = new WriteBack(state.view, staging, options.writesBack);

@@ -1,7 +1,7 @@
-import { setImmediate } from "node:timers/promises";
 import assert from "node:assert/strict";
 import type { IncomingHttpHeaders } from "node:http";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { isUnsent } from "../store_error.ts";
 import { S3Bucket } from "./s3_client.ts";
 import { FakeS3 } from "./s3_fixture.ts";
@@ -142,6 +142,11 @@ test("the SDK and the direct requests share one limit", async (t) => {
     return null;
   };
   const keys = ["a", "b", "c", "d", "e", "f"];
-  await Promise.all(keys.flatMap((key) => [bucket.putNew(key, BYTES, "maker"), bucket.put(`${key}2`, BYTES)]));
+  await Promise.all(
+    keys.flatMap((key) => [
+      bucket.putNew(key, BYTES, "maker"),
+      bucket.tags(`${key}2`).catch(() => null),
+    ]),
+  );
   assert.ok(senders.size === 2 && mostCount <= 2, `${mostCount} at once by ${[...senders]}`);
 });

@@ -125,13 +125,11 @@ export async function load(options: S3Options): Promise<Loaded> {
 
 /** The SDK and the small requests that bypass it have their own connections, but one limit. */
 function takeSlots(client: Client, slots: Semaphore): void {
-  client.middlewareStack.addRelativeTo(
-    <A, R>(next: (args: A) => Promise<R>) =>
-      (args: A) =>
-        slots.run(() => next(args)),
-    // A request is signed and confirmed only after its wait.
-    { name: "slotTaker", relation: "after", toMiddleware: "retryMiddleware" },
-  );
+  // For each attempt, and before its confirmation.
+  client.middlewareStack.add((next) => (args) => slots.run(() => next(args)), {
+    step: "finalizeRequest",
+    name: "slotTaker",
+  });
 }
 
 function beforeSending(client: Client, notify: () => void): void {

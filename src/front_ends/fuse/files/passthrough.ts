@@ -1,8 +1,8 @@
 /**
  * Has the kernel read a cached file from its block's file, without this process.
  *
- * Such reads are not verified, and their descriptors cannot follow appends or patches. So by default
- * only blocks in memory are used, of stores that are mounted read-only.
+ * Such reads are not verified, and their descriptors cannot follow appends or patches. So by
+ * default only blocks in memory are used, of stores that are mounted read-only.
  * @module
  */
 import { type FileHandle, open } from "node:fs/promises";

@@ -246,7 +246,7 @@ export function statisticsAnswer(
 
 /**
  * To INIT: the protocol that both speak from now on.
- * @param options `streams` allows asynchronous direct I/O. No signal ends the kernel's wait for that.
+ * @param options `streams` allows asynchronous direct I/O, whose wait no signal ends.
  */
 export function initAnswer(
   unique: number,

@@ -15,6 +15,7 @@ export type ClusterSettings = {
   readonly syncIntervalMs: () => number;
   readonly isSyncIntervalSet: () => boolean;
   readonly cachesAbsence: () => boolean;
+  readonly loadedBlockSizeBytes: number;
 };
 
 /** What is set at or above a path; null for nothing. */
@@ -46,6 +47,13 @@ export class PathSettings {
 
   cachesAbsence(path: Path): boolean {
     return this.#ownAt(path).cachesAbsence ?? this.#cluster.cachesAbsence();
+  }
+
+  /** For files from a store. A smaller size than the cluster's could not cover its largest ones. */
+  loadedBlockSizeBytes(path: Path): number {
+    const { key, type } = UserKeys.blockSize;
+    const own = propertyAt(this.#view.pathConfigurations(), path, key);
+    return Math.max(this.#cluster.loadedBlockSizeBytes, own === null ? 0 : type.parse(own));
   }
 
   #ownAt(path: Path): Own {

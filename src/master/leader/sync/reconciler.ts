@@ -225,7 +225,7 @@ export class Reconciler {
 
   /** Null when there is nothing to journal. */
   #commandFor(observed: Observed, found: readonly Finding[], endsListing: boolean): Command | null {
-    const { state, shown, blockSizeBytes } = this.#parts;
+    const { state, shown } = this.#parts;
     const { id: directoryId, directory, observation } = observed;
     invariant(!observation.isVoid, "a void observation is not journaled");
     const inode = state.view.existing(directoryId);
@@ -247,7 +247,7 @@ export class Reconciler {
       directoryId,
       childVersion: inode.childVersion,
       facts,
-      blockSizeBytes,
+      blockSizeBytes: directory.blockSizeBytes,
       isListed,
     };
     if (gone.length > 0) return { kind: "syncedWithUfs", gone, ...entry };

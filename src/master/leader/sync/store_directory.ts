@@ -29,6 +29,7 @@ export class StoreDirectory {
   readonly isOfObjects: boolean;
   /** Whether the store can seem empty because its folder or disk is missing. */
   readonly canBeMissing: boolean;
+  readonly blockSizeBytes: number;
   readonly #hasCtimes: boolean;
   readonly #mount: MountRow;
   readonly #sharing: Sharing;
@@ -44,6 +45,7 @@ export class StoreDirectory {
     this.isOfObjects = OF_OBJECTS.test(store.type);
     this.canBeMissing = store.capabilities.root !== undefined;
     this.#hasCtimes = store.capabilities.ctimes !== undefined;
+    this.blockSizeBytes = parts.settings.loadedBlockSizeBytes(path);
     this.#mount = mount;
     this.#sharing = sharingOf(mount, this.isOfObjects);
     this.#parts = parts;
@@ -62,7 +64,7 @@ export class StoreDirectory {
 
   /** Null for a child that the namespace cannot show. */
   factOf(status: UfsStatus): UfsFact | null {
-    const { blockSizeBytes, world, state } = this.#parts;
+    const [{ blockSizeBytes }, { world, state }] = [this, this.#parts];
     if (!isWithinLimits(this.path, status.name)) return null;
     const hasCtime = this.#hasCtimes && state.view.rules() >= SINCE.renewals;
     const nowMs = clusterMs(world.clock);

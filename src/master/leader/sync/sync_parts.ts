@@ -12,7 +12,6 @@ import type { ShownVersions } from "./shown_versions.ts";
 export type SyncParts = LeaderParts & {
   readonly intents: Pick<UfsIntents, "whenClear" | "pendingPaths" | "onConfirmed">;
   readonly staging: Pick<StagingDirectories, "isUnstored">;
-  readonly blockSizeBytes: number;
   readonly settings: PathSettings;
   readonly shown: ShownVersions;
 };
