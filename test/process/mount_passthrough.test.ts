@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { constants, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { appendFile, type FileHandle, readFile, unlink, writeFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
@@ -20,9 +20,12 @@ const [major = 0, minor = 0] = release().split(".").map(Number);
 const isOffered = process.geteuid?.() === 0 && major * 100 + minor >= 609;
 const skip = reasonNotToMount() || (isOffered ? false : "needs root and Linux 6.9");
 const [PLAIN, FOR_ALL] = [0, 1];
-const LOCK =
-  "import fcntl, sys; file = open(sys.argv[1]); " +
-  "open(sys.argv[1], 'ab', 0).write(b'x'); fcntl.flock(file, fcntl.LOCK_SH)";
+const LOCK = `import fcntl, sys
+file, writer = open(sys.argv[1]), open(sys.argv[1], "ab", 0)
+writer.write(b"x"); writer.close()
+try: fcntl.flock(file, fcntl.LOCK_SH)
+except OSError as error: print(error.strerror, end="")
+fcntl.flock(open(sys.argv[1], "ab"), fcntl.LOCK_EX | fcntl.LOCK_NB)`;
 
 async function bytesOf(file: FileHandle): Promise<Buffer> {
   const { buffer, bytesRead } = await file.read(Buffer.alloc(2 * CONTENT.length), { position: 0 });
@@ -130,9 +133,19 @@ describe("passthrough from a RAM disk", { skip }, () => {
     assert.deepEqual([await sizeOf("large"), await sizeOf("small")], [1024 * MiB, 64 * MiB]);
   });
 
-  test("a lock fails where it would have to show a newer version", async () => {
+  test("an open for direct I/O is served, also beside a descriptor that is not", async () => {
+    const path = at(await cached("/direct"), FOR_ALL);
+    await using plain = await open(path);
+    await using direct = await open(path, constants.O_RDONLY | constants.O_DIRECT);
+    assert.deepEqual(
+      [await isServed(plain, FOR_ALL), await isServed(direct, FOR_ALL)],
+      [false, true],
+    );
+  });
+
+  test("a lock fails where it would have to show a newer version, and is not held", async () => {
     const run = promisify(execFile)("python3", ["-c", LOCK, at(await cached("/db"), FOR_ALL)]);
-    await assert.rejects(run, /Stale file handle/);
+    assert.equal((await run).stdout, "Stale file handle");
   });
 
   test("readers and writers that open a file at the same time all succeed", async () => {

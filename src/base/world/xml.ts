@@ -43,8 +43,6 @@ for (const code of [...Array(0x20).keys(), 0xfffe, 0xffff].slice(1))
 /** Excludes the entities of HTML. */
 const OPTIONS = { position: true, strictEntities: true } as const;
 
-/** Loaded with the first document, since most processes and threads never read one. */
-
 /** @returns the root element @throws XmlSyntaxError */
 export function parseXml(xml: string): XmlElement {
   const parser = sax.parser(true, OPTIONS);

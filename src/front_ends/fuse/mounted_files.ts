@@ -417,12 +417,12 @@ export class MountedFiles {
   }
 
   async #create(actor: Actor, parent: Node, request: OperationOf<"create">): Promise<Answer> {
-    const { entry, handle, flags } = await this.#files.create(actor, parent, request);
+    const { entry, handle, flags, backingId } = await this.#files.create(actor, parent, request);
     const undo = () => {
       this.#view.nodes.forget(entry.node, 1);
       this.#inBackground("create", this.#files.cancelOpen(handle));
     };
-    return { header: createdAnswer(actor.unique, entry, handle, flags), undo };
+    return { header: createdAnswer(actor.unique, entry, handle, flags, backingId), undo };
   }
 
   async #openDirectory(actor: Actor, node: Node): Promise<Answer> {

@@ -150,3 +150,15 @@ test("the SDK and the direct requests share one limit", async (t) => {
   );
   assert.ok(senders.size === 2 && mostCount <= 2, `${mostCount} at once by ${[...senders]}`);
 });
+
+test("a repeated copy can look at its target while it has the only connection", async (t) => {
+  const { s3, bucket } = await taught(t, { socketsMax: 1 });
+  const original = { etag: await bucket.putNew("from", BYTES, "maker"), lengthBytes: BYTES.length };
+  let copyCount = 0;
+  s3.gate = ({ headers }) =>
+    "x-amz-copy-source" in headers && copyCount++ === 0
+      ? { status: 500, code: "InternalError" }
+      : null;
+  await bucket.copyWhole("from", "to", original, "nothing");
+  assert.equal(copyCount, 2);
+});

@@ -527,10 +527,11 @@ export class S3DirectoryRename {
   async #removeCopied(): Promise<void> {
     const folders: string[] = [];
     let attempts = 0;
-    const marked = this.#mark();
+    // Before the listing, which is the last check on a store without conditions.
+    await this.#mark();
     const passed = new Versions();
     for (let after = ""; ;) {
-      const [listed] = await Promise.all([this.#listAfter(after, passed), marked]);
+      const listed = await this.#listAfter(after, passed);
       const last = listed.at(-1);
       const objects: ListedKey[] = [];
       for (const object of listed) if (!(await this.#isNew(object))) objects.push(object);

@@ -125,9 +125,10 @@ export async function load(options: S3Options): Promise<Loaded> {
 
 /** The SDK and the small requests that bypass it have their own connections, but one limit. */
 function takeSlots(client: Client, slots: Semaphore): void {
-  // For each attempt, and before its confirmation.
+  // Within an attempt's confirmation, which may send a request of its own.
   client.middlewareStack.add((next) => (args) => slots.run(() => next(args)), {
-    step: "finalizeRequest",
+    step: "deserialize",
+    priority: "low",
     name: "slotTaker",
   });
 }

@@ -99,7 +99,11 @@ export class Locks {
       await client.files.sessions.whenFree(await this.#cluster.session(), file.node, lock, signal);
     }
     if (lock.type === "unlock") return;
-    await file.catchUp(identity);
+    await file.catchUp(identity).catch(async (error: unknown) => {
+      // The descriptor can never show the newest version, so its program must not keep others out.
+      if (file.backingId !== undefined) await change(unlockAll(lock));
+      throw error;
+    });
     if (handle.reads) await showGrowth(handle);
     if (file.node.nodeId === nodeId) return;
     // The file was evicted and reloaded, and others lock it under its new identity.

@@ -151,7 +151,10 @@ export class OpenFile implements OpenVersion {
   async passThrough(identity: Identity, isUnused: () => boolean): Promise<void> {
     const { passthrough, recorder } = this.#parts;
     const isWanted = () =>
-      this.#backing === null && this.#draft === null && this.node.writer === "none" && isUnused();
+      this.#backing === null &&
+      this.#draft === null &&
+      this.node.servedOpen === "none" &&
+      isUnused();
     if (passthrough === null || !isWanted()) return;
     const { status } = this;
     const backing = await passthrough.open((await this.clientOf(identity)).files, status);

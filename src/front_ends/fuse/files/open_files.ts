@@ -3,6 +3,7 @@
  * @module
  */
 
+import { constants } from "node:fs";
 import { isRockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
@@ -168,7 +169,8 @@ export class OpenFiles {
 
   async open(actor: Actor, node: Node, flags: number): Promise<Opened> {
     const mode = modeOf(flags);
-    if (mode.writes) this.#admitWriter(node);
+    // A RAM disk may refuse O_DIRECT, which the kernel would pass on to a backing file.
+    if (mode.writes || (flags & constants.O_DIRECT) !== 0) this.#admitServed(node);
     node.openCount += 1;
     try {
       const file = await this.#currentFile(actor, node, mode);
@@ -187,13 +189,13 @@ export class OpenFiles {
   }
 
   /** @throws FuseError ESTALE if the node has a backing file. The repeated open gets a new node */
-  #admitWriter(node: Node): void {
-    node.writer = "seen";
+  #admitServed(node: Node): void {
+    node.servedOpen = "seen";
     const file = this.#byNode.get(node.id)?.file;
     if (file?.backingId === undefined) return;
     const { nodes } = this.#view;
     nodes.retire(node);
-    if (nodes.find(file.status) === undefined) nodes.of(file.status, 0).writer = "expected";
+    if (nodes.find(file.status) === undefined) nodes.of(file.status, 0).servedOpen = "expected";
     throw new FuseError("ESTALE");
   }
 
@@ -295,7 +297,7 @@ export class OpenFiles {
     const { node } = file;
     const { reads, truncates } = mode;
     const writes = mode.writes || created !== null;
-    if (writes) node.writer = "seen";
+    if (writes) node.servedOpen = "seen";
     if (truncates) node.kernelLength.set(0);
     // The lookup has not helped, as for an open without a name. Pages would be filled with zeros.
     const isShorter = reads && created === null && node.kernelLength.mayBeAbove(file.lengthBytes);
@@ -614,7 +616,7 @@ export class OpenFiles {
     const file = this.#byNode.get(node.id)?.file;
     this.#byNode.delete(node.id);
     node.open = null;
-    if (node.writer === "seen") node.writer = "none";
+    if (node.servedOpen === "seen") node.servedOpen = "none";
     this.#parts.recorder.touch("files", node.id);
     this.#view.nodes.forget(node.id, 0);
     await file?.close();

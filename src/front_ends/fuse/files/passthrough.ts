@@ -31,6 +31,8 @@ export type Backing = { readonly id: number; close(): void };
 export class Passthrough {
   readonly #options: PassthroughOptions;
   #count = 0;
+  /** The kernel lacks the feature, or does not take the worker's file system. */
+  #isRefused = false;
   /** False once the tier MEM has turned out to lie on a disk. */
   #hasRamDisk = true;
   #table: {
@@ -46,7 +48,8 @@ export class Passthrough {
   async open(files: FileSystem, status: FileStatus): Promise<Backing | null> {
     const { isForAll } = this.#options;
     // A small file takes one request, and then stays in the page cache.
-    if (status.lengthBytes <= SMALL_FILE_BYTES || this.#count >= FILES_MAX) return null;
+    if (status.lengthBytes <= SMALL_FILE_BYTES) return null;
+    if (this.#isRefused || this.#count >= FILES_MAX) return null;
     const local = files.localFile(status);
     if (local === null) return null;
     const mayBeInMemory = local.tierAlias === "MEM" && this.#hasRamDisk;
@@ -82,8 +85,10 @@ export class Passthrough {
     try {
       file = await open(path);
       // Appends can have made it longer than its block.
-      const isExact = (await file.stat()).size === lengthBytes;
-      return isExact ? this.#options.kernel.openBacking(file.fd) : null;
+      if ((await file.stat()).size !== lengthBytes) return null;
+      const id = this.#options.kernel.openBacking(file.fd);
+      this.#isRefused = id === null;
+      return id;
     } catch {
       return null; // the worker's directory need not be visible from here
     } finally {

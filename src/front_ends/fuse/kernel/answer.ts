@@ -165,24 +165,30 @@ export function attributesAnswer(unique: number, attributes: Attributes, validMs
   return into;
 }
 
-function writeOpened(into: Buffer, at: number, handle: number, flags: number): void {
+function writeOpened(into: Buffer, at: number, handle: number, flags: number, backingId: number) {
   writeU64(into, handle, at);
   into.writeUInt32LE(flags, at + 8);
+  into.writeUInt32LE(backingId, at + 12);
 }
 
 /** To OPEN and OPENDIR. @param flags of `OPEN_FLAG` */
 export function openedAnswer(unique: number, handle: number, flags: number, backingId = 0): Buffer {
   const into = message(unique, 16);
-  writeOpened(into, HEADER_BYTES, handle, flags);
-  into.writeUInt32LE(backingId, HEADER_BYTES + 12);
+  writeOpened(into, HEADER_BYTES, handle, flags, backingId);
   return into;
 }
 
 /** To CREATE. */
-export function createdAnswer(unique: number, entry: Entry, handle: number, flags: number): Buffer {
+export function createdAnswer(
+  unique: number,
+  entry: Entry,
+  handle: number,
+  flags: number,
+  backingId = 0,
+): Buffer {
   const into = message(unique, ENTRY_BYTES + 16);
   writeEntry(into, HEADER_BYTES, entry);
-  writeOpened(into, HEADER_BYTES + ENTRY_BYTES, handle, flags);
+  writeOpened(into, HEADER_BYTES + ENTRY_BYTES, handle, flags, backingId);
   return into;
 }
 

@@ -99,8 +99,8 @@ export class Node {
   readonly kernelLength = new KernelLength();
   /** Whether the kernel has read pages of that version into its cache. */
   hasPages = false;
-  /** With a writer it gets no backing file. "seen" lasts until the node's last close. */
-  writer: "none" | "expected" | "seen" = "none";
+  /** An open for writing or direct I/O rules out a backing file, until the node's last close. */
+  servedOpen: "none" | "expected" | "seen" = "none";
 
   constructor(id: number, inode: number, { nodeId, type }: Pick<FileStatus, "nodeId" | "type">) {
     this.id = id;

@@ -53,7 +53,10 @@ export class PathSettings {
   loadedBlockSizeBytes(path: Path): number {
     const { key, type } = UserKeys.blockSize;
     const own = propertyAt(this.#view.pathConfigurations(), path, key);
-    return Math.max(this.#cluster.loadedBlockSizeBytes, own === null ? 0 : type.parse(own));
+    return Math.max(
+      this.#cluster.loadedBlockSizeBytes,
+      (own === null ? null : type.parse(own)) ?? 0,
+    );
   }
 
   #ownAt(path: Path): Own {
