@@ -18,6 +18,10 @@ import { MIGRATION } from "$1/migration/migration.ts";`,
   ],
   // A file that is published must have `xattr`, as every inode has.
   ["...ours, replaces: [old] }", "...ours, replaces: [old], xattr: {} }"],
+  [
+    '{ isVersionOf } from "../../src/master/leader/store_ops/known_version.ts"',
+    '{ isVersionOf } from "../../src/ufs/version.ts"',
+  ],
 ];
 
 export const followMoves = (source) =>
