@@ -22,6 +22,7 @@ import { MIGRATION } from "$1/migration/migration.ts";`,
     '{ isVersionOf } from "../../src/master/leader/store_ops/known_version.ts"',
     '{ isVersionOf } from "../../src/ufs/version.ts"',
   ],
+  ['import fc from "fast-check";', 'import * as fc from "fast-check";'],
 ];
 
 export const followMoves = (source) =>
