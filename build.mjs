@@ -219,6 +219,8 @@ export async function buildEdgeClient() {
     external: ["*.wasm", "*.wasm?module", "node:*"],
   });
   copyFileSync("dist/kernels/edge.wasm", `${folder}/edge.wasm`);
+  // In a clone, bundlers would apply the sources' `paths` here, and choose the files for browsers.
+  writeFileSync(`${folder}/tsconfig.json`, "{}\n");
   writeNotices(folder, [client.metafile, adapters.metafile]);
 }
 
