@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-const READ_BYTES_MAX = 6758;
+const READ_BYTES_MAX = 6860;
 const WASM_BYTES_MAX = 1536;
 
 /**
@@ -25,7 +25,7 @@ async function bundleBytes(names: string): Promise<number> {
   return gzipSync(outputFiles[0]?.contents ?? "", { level: 9 }).length;
 }
 
-test("what reads files is at most 6.6 KiB of JavaScript and 1.5 KiB of WebAssembly, gzipped", async () => {
+test("what reads files is at most 6.7 KiB of JavaScript and 1.5 KiB of WebAssembly, gzipped", async () => {
   const readBytes = await bundleBytes("connect");
   assert.ok(readBytes <= READ_BYTES_MAX, `${readBytes} bytes`);
   const wasmBytes = gzipSync(readFileSync("dist/kernels/edge.wasm"), { level: 9 }).length;

@@ -11,6 +11,9 @@ import {
 import type { Deadline } from "./deadline.ts";
 import { unavailable } from "./edge_error.ts";
 
+/** A read waits for so many bytes, and for more while reads take less than this time. */
+const [SLOW_BYTES, FAST_MS] = [32_768, 50];
+
 /**
  * Reads into the given memory.
  * @returns the filled memory, perhaps as a new object; empty at the end
@@ -21,11 +24,15 @@ type Fill = (buffer: Memory) => Promise<Memory>;
 function fillFrom(body: ReadableStream<Memory>): { readonly fill: Fill; cancel(): Promise<void> } {
   try {
     const reader = body.getReader({ mode: "byob" });
+    let mostBytes = SLOW_BYTES;
     const fill: Fill = async (buffer) => {
       // Without a minimum, workerd returns each packet by itself. A large one would make a slow
       // link look silent. The room ends with a header that the last stretch does not have.
-      const min = Math.max(1, Math.min(buffer.length - STRETCH_HEADER_BYTES, 32_768));
-      return (await reader.read(buffer, { min })).value ?? new Uint8Array(0);
+      const min = Math.max(1, Math.min(buffer.length - STRETCH_HEADER_BYTES, mostBytes));
+      const begunMs = Date.now();
+      const { value = new Uint8Array(0) } = await reader.read(buffer, { min });
+      if (min >= SLOW_BYTES) mostBytes = Date.now() - begunMs < FAST_MS ? 8 * min : SLOW_BYTES;
+      return value;
     };
     return { fill, cancel: () => reader.cancel() };
   } catch {
