@@ -13,9 +13,11 @@ import {
   DeleteBucketCorsCommand,
   GetBucketCorsCommand,
   GetObjectAclCommand,
+  GetObjectCommand,
   ListObjectsV2Command,
   PutBucketCorsCommand,
   PutObjectCommand,
+  type PutObjectCommandInput,
   type S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
@@ -83,6 +85,33 @@ describe("access to the S3 API", () => {
     for (const key of ["small", "large", "replaced", "copy", "self", "parts"])
       assert.equal((await asGuest(`open/${key}`)).status, 403, key);
     assert.equal((await asGuest("closed")).status, 403);
+  });
+
+  test("an overwrite keeps a private object private, unless it asks for a public one", async () => {
+    const put = (Key: string, more: Partial<PutObjectCommandInput> = {}) =>
+      client.send(new PutObjectCommand({ Bucket, Key: `over/${Key}`, Body: "a", ...more }));
+    const closed = ["small", "large", "owner", "copy", "parts"];
+    for (const key of [...closed, "public"]) await put(key, { ACL });
+    for (const key of ["small", "public", "shared", "shared"])
+      await put(key, key === "public" ? { ACL: "public-read" } : {});
+    await put("large", { Body: LARGE });
+    await put("owner", { ACL: "bucket-owner-full-control" });
+    await client.send(
+      new CopyObjectCommand({ Bucket, Key: "over/copy", CopySource: "open/over/shared" }),
+    );
+    const object = { Bucket, Key: "over/parts" };
+    const { UploadId } = await client.send(new CreateMultipartUploadCommand(object));
+    const upload = { ...object, UploadId };
+    const { ETag } = await client.send(
+      new UploadPartCommand({ ...upload, PartNumber: 1, Body: "b" }),
+    );
+    const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
+    await client.send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload }));
+    for (const key of closed) assert.equal((await asGuest(`open/over/${key}`)).status, 403, key);
+    for (const key of ["public", "shared"])
+      assert.equal(await (await asGuest(`open/over/${key}`)).text(), "a", key);
+    const { Body } = await client.send(new GetObjectCommand({ Bucket, Key: "over/large" }));
+    assert.ok(LARGE.equals((await Body?.transformToByteArray()) ?? Buffer.alloc(0)));
   });
 
   test("a private directory key closes nothing, and its ACL says so", async () => {

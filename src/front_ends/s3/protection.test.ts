@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkProtections, encryptionOf } from "./protection.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { checkProtections, encryptionOf, hasPrivateFile } from "./protection.ts";
 import { parseRequest } from "./request.ts";
 
 const request = (method: string, ...headers: string[]) => parseRequest(method, "/b/k", headers, []);
@@ -24,6 +25,22 @@ test("the ACL private needs a cluster that checks permissions", () => {
   assert.deepEqual(checkProtections(write, CHECKED), []);
   assert.deepEqual(checkProtections({ ...write, key: "folder/" }, UNCHECKED), []);
   assert.deepEqual(checkProtections(write, UNCHECKED), ["x-amz-acl"]);
+});
+
+test("a file is private unless its mode or its directory's default ACL admits others", async () => {
+  for (const [mode, maskBits, hasDefault, isPrivate] of [
+    [0o600, null, false, true],
+    [0o640, null, false, false],
+    [0o640, 0, true, true],
+    [0o600, 4, false, true],
+    [0o600, 4, true, false],
+  ] as const) {
+    const acl = maskBits === null ? [] : [{ type: "MASK", bits: maskBits }];
+    const getStatus = async (path: string) =>
+      path === "/b" ? { defaultAcl: hasDefault ? {} : null } : { type: "file", mode, acl };
+    const files = { getStatus } as unknown as FileSystem;
+    assert.equal(await hasPrivateFile(files, "/b/k"), isPrivate, `${[mode, maskBits, hasDefault]}`);
+  }
 });
 
 test("grants are reported as ignored, and encryption is left to the store", () => {

@@ -4,15 +4,20 @@
  * on to its bucket, or if the bucket refuses or replaces it.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
- * ACLs that are accepted leave the default mode.
+ * ACLs that are accepted leave the default mode, but only a public one opens a private object that
+ * is replaced.
  *
  * On a directory key, `private` sets no mode. In S3 it covers only the empty marker,
  * while a mode would close all keys below it. GetObjectAcl shows that the marker is readable.
  * @module
  */
+import { modeWithMask } from "../../base/common/acl.ts";
 import { type ServerEncryption, usesKms } from "../../base/common/encryption.ts";
+import { ignoring } from "../../base/common/errors.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { AS_KNOWN, type StatusOptions } from "../../client/options.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
-import { isDirectoryKey } from "./names.ts";
+import { isDirectoryKey, parentOf } from "./names.ts";
 import type { S3Request } from "./request.ts";
 
 const CANNED_ACLS = ["private", "public-read", "public-read-write", "bucket-owner-full-control"];
@@ -56,12 +61,36 @@ export function encryptionOf({ headers }: S3Request): ServerEncryption | undefin
 
 export const asksPrivate = ({ headers }: S3Request) => headers.get("x-amz-acl") === "private";
 
+/** Whether a new object is private. "kept": if the one that it replaces is. */
+export type Privacy = boolean | "kept";
+
+export function privacyOf(request: S3Request): Privacy {
+  if (asksPrivate(request)) return true;
+  return request.headers.get("x-amz-acl")?.startsWith("public-") === true ? false : "kept";
+}
+
 /** Options for the creation of a file. */
 export const fileMode = (isPrivate = false) => (isPrivate ? { mode: 0o600 } : {});
 /** Options for the creation of a directory. */
 export const directoryMode = (isPrivate = false) => (isPrivate ? { mode: 0o700 } : {});
 
 export const isPrivateMode = (mode: number) => (mode & 0o077) === 0;
+
+/** Whether a path has a file that only its owner may read, and those whom its own ACL names. */
+export async function hasPrivateFile(
+  files: FileSystem,
+  path: string,
+  freshness: StatusOptions = {},
+): Promise<boolean> {
+  const file = await files
+    .getStatus(path, freshness)
+    .catch(ignoring("NOT_FOUND", "INVALID_ARGUMENT"));
+  if (file?.type !== "file") return false;
+  if (isPrivateMode(modeWithMask(file) ?? file.mode)) return true;
+  if (!isPrivateMode(file.mode)) return false;
+  // The mode of a private file would shut out those whom a default ACL admits.
+  return (await files.getStatus(parentOf(path), AS_KNOWN)).defaultAcl === null;
+}
 
 export type ProtectionRules = {
   /** Whether the cluster enforces file modes. */

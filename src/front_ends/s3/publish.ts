@@ -22,7 +22,7 @@ import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import { ttlOutlasting } from "./locks.ts";
 import { HIDDEN, parentOf } from "./names.ts";
-import { fileMode } from "./protection.ts";
+import { fileMode, hasPrivateFile, type Privacy } from "./protection.ts";
 
 /** Another client may remove an empty directory between its creation and that of the file. */
 export const CREATE_TRIES = 5;
@@ -51,7 +51,7 @@ export type Publication = {
   /** Left out: the default time to live. */
   readonly life?: typeof STAYS;
   /** Only its owner may read it, from the first byte on. */
-  readonly isPrivate?: boolean;
+  readonly isPrivate?: Privacy;
   /** Asks the under store to encrypt it. */
   readonly encryption?: ServerEncryption | undefined;
   /** Fails if there is a file already. */
@@ -187,15 +187,23 @@ async function write(
     signal,
     ...life,
     ...lease,
-    ...fileMode(isPrivate),
+  };
+  let out = null as FileOutStream | null;
+  const create = async (isClosed: boolean) => {
+    const wanted = { ...options, ...fileMode(isClosed) };
+    out = await inDirectory(files, publication, () => files.createFile(path, wanted));
+    out.on("error", () => undefined); // the next call reports it
+    out.dropOn(signal);
+    return out;
   };
   const open = async () => {
-    const opened = await inDirectory(files, publication, () => files.createFile(path, options));
-    opened.on("error", () => undefined); // the next call reports it
-    opened.dropOn(signal);
-    return opened;
+    const first = await create(isPrivate === true);
+    // Looked at only now, so that a new key costs no call.
+    if (isPrivate !== "kept" || first.wasPathFree) return first;
+    if (!(await hasPrivateFile(files, path, AS_KNOWN))) return first;
+    await closed(first.destroy());
+    return create(true);
   };
-  let out: FileOutStream | null = null;
   try {
     // Opened inside the loop, which ends the source after an error.
     for await (const bytes of source) {

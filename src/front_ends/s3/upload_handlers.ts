@@ -24,7 +24,7 @@ import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys } from "./key_order.ts";
 import { isDirectoryKey } from "./names.ts";
 import type { Written } from "./objects.ts";
-import { asksPrivate, encryptionOf } from "./protection.ts";
+import { encryptionOf, privacyOf } from "./protection.ts";
 import { partNumberOf } from "./read_object.ts";
 import { parameter } from "./request.ts";
 import { withKeepAlive } from "./slow_reply.ts";
@@ -42,7 +42,7 @@ export const createUpload: Handler = async (call) => {
   const attributes = await newAttributes(call);
   const checksum = uploadChecksum(request.headers);
   const id = await uploads.create(bucket, key, attributes, checksum, {
-    isPrivate: asksPrivate(request),
+    isPrivate: privacyOf(request),
     encryption: encryptionOf(request),
   });
   const reply = xmlReply("InitiateMultipartUploadResult", {

@@ -52,8 +52,8 @@ import {
 import { checkWrite, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import { type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
-import { directoryMode } from "./protection.ts";
-import { publish } from "./publish.ts";
+import { directoryMode, hasPrivateFile } from "./protection.ts";
+import { type Publication, publish } from "./publish.ts";
 import { isPartName, UPLOAD_ID, UPLOAD_PREFIX, UPLOAD_TTL_MS } from "./upload_names.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
@@ -171,10 +171,13 @@ export class Uploads {
     key: string,
     attributes: Partial<ObjectAttributes>,
     checksum: UploadChecksum | null,
-    { isPrivate = false, encryption }: Partial<Pick<Upload, "isPrivate" | "encryption">> = {},
+    { isPrivate: privacy = false, encryption }: Pick<Publication, "isPrivate" | "encryption"> = {},
   ): Promise<string> {
     // Refuses now what could not be completed.
-    const { root } = (await this.#objects.layout(bucket)).place(key);
+    const { root, path } = (await this.#objects.layout(bucket)).place(key);
+    // Decided now, since the parts need the same protection.
+    const isPrivate =
+      privacy === "kept" ? await hasPrivateFile(this.#objects.files, path) : privacy;
     const time = this.#nowMs().toString(16).padStart(12, "0");
     const id = `${time}-${randomBytes(12).toString("hex")}`;
     const about = {

@@ -40,7 +40,7 @@ import { invalidArgument, S3Error, s3ErrorOf } from "./errors.ts";
 import { lockOfHeaders } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
-import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";
+import { encryptionOf, privacyOf } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
 import { withKeepAlive } from "./slow_reply.ts";
@@ -86,7 +86,7 @@ export const putObject: Handler = async (call) => {
   await checkOwner(call, bucket);
   const described = await newAttributes(call);
   const condition = writeCondition(headers);
-  const isPrivate = asksPrivate(request);
+  const isPrivate = privacyOf(request);
   if (body.lengthBytes === null && headers.get("transfer-encoding") === undefined)
     throw new S3Error("MissingContentLength");
   const attributes = () => ({
@@ -266,10 +266,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   if (isDirectoryKey(key) && source.lengthBytes > 0)
     throw new S3Error("DirectoryObjectContainsData");
   const original = isSame ? source.status : undefined;
-  // A change of metadata must not open a private object.
-  const asksPublic = headers.get("x-amz-acl")?.startsWith("public-") === true;
-  const wasPrivate = original !== undefined && isPrivateMode(original.mode);
-  const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
+  const isPrivate = privacyOf(request);
   return async () => {
     const object = {
       source: copy.bytes(),
