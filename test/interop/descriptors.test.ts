@@ -131,6 +131,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.Chunk 1000 page_crcs optional bytes -",
   "field alluxio.grpc.block.OpenLocalBlockResponse 1000 is_in_memory optional bool -",
   "field alluxio.grpc.block.OpenLocalBlockRequest 1000 length optional int64 -",
+  "field alluxio.grpc.block.OpenLocalBlockRequest 1001 is_optional optional bool -",
   "field alluxio.grpc.block.WriteResponse 1000 last_block_worker_id optional int64 -",
   "field alluxio.grpc.block.WriteRequestCommand 1000 names_worker optional bool -",
   "field alluxio.grpc.file.CreateFilePResponse 1022 is_path_free optional bool -",

@@ -88,6 +88,32 @@ describe("passthrough from a RAM disk", { skip }, () => {
     await Promise.all(files.map((file) => file.close()));
   });
 
+  test("by default, open files that fill the cache leave space for a write", async () => {
+    const folder = join(mounted.cluster.dir, "dataset");
+    const names = Array.from({ length: 15 }, (_, at) => `shard-${at}`);
+    mkdirSync(folder);
+    for (const name of names) writeFileSync(join(folder, name), CONTENT);
+    await mounted.files.mount("/dataset", folder, { isReadOnly: true });
+    for (const name of names) await mounted.files.load(`/dataset/${name}`);
+    await mounted.cluster.until("the leader knows their blocks", async () => {
+      const all = await Promise.all(
+        names.map((name) => mounted.files.getStatus(`/dataset/${name}`)),
+      );
+      return all.every(({ inAlluxioPercentage }) => inAlluxioPercentage === 100);
+    });
+    await using stack = new AsyncDisposableStack();
+    const files: FileHandle[] = [];
+    for (const name of names) files.push(stack.use(await open(at(`/dataset/${name}`, PLAIN))));
+    await mounted.files.writeFile("/output", Buffer.alloc(20 * MiB), {
+      writeType: "MUST_CACHE",
+      blockSizeBytes: 4 * MiB,
+    });
+    await mounted.files.delete("/output");
+    const served: boolean[] = [];
+    for (const file of files) served.push(await isServed(file, PLAIN));
+    assert.deepEqual([served[0], served.at(-1)], [false, true]);
+  });
+
   test("by default, a reader of a writable store follows an append", async () => {
     await using file = await open(at(await cached("/log"), PLAIN));
     assert.equal(await isServed(file, PLAIN), true);

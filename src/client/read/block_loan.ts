@@ -55,12 +55,14 @@ export async function borrow(
   }
 }
 
+type Borrow = (signal: AbortSignal, isOptional: boolean) => Promise<Loan>;
+
 /** A file that is one whole block on this host. */
 export class LocalFile {
   readonly tierAlias: string;
-  readonly #borrow: (signal: AbortSignal) => Promise<Loan>;
+  readonly #borrow: Borrow;
 
-  private constructor(tierAlias: string, borrow: (signal: AbortSignal) => Promise<Loan>) {
+  private constructor(tierAlias: string, borrow: Borrow) {
     this.tierAlias = tierAlias;
     this.#borrow = borrow;
   }
@@ -69,25 +71,25 @@ export class LocalFile {
     const [block] = isCompleted && blocks.length === 1 ? blocks : [];
     const location = block?.locations.find(({ address }) => isLocal(address, context.here));
     if (block === undefined || location === undefined) return null;
-    const request = { blockId: block.id };
-    return new LocalFile(location.tierAlias, (signal) =>
-      borrow(context, location.address, request, signal),
+    return new LocalFile(location.tierAlias, (signal, isOptional) =>
+      borrow(context, location.address, { blockId: block.id, isOptional }, signal),
     );
   }
 
   /**
    * Holds the block until the signal fires.
+   * @param isOptional lets the worker refuse, if open files hold too much of its cache
    * @returns null if the worker does not lend it in time
    */
-  async hold(signal: AbortSignal, timeoutMs: number): Promise<Loan | null> {
-    const first = this.#borrow(signal);
+  async hold(signal: AbortSignal, timeoutMs: number, isOptional = false): Promise<Loan | null> {
+    const first = this.#borrow(signal, isOptional);
     void this.#renew(first, signal);
     return within(first, timeoutMs, "Borrowing a block").catch(ignoring());
   }
 
   /** A worker that restarts forgets its loans. */
   async #renew(first: Promise<Loan>, signal: AbortSignal): Promise<void> {
-    for (let loan = first; ; loan = this.#borrow(signal)) {
+    for (let loan = first; ; loan = this.#borrow(signal, false)) {
       try {
         await (await loan).ended();
       } catch (error) {

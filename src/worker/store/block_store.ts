@@ -44,7 +44,7 @@ import { PageChecksumBuilder } from "./page_checksums.ts";
 import { type Pages, PartialBlocks } from "./partial_blocks.ts";
 import { Recovery } from "./recovery.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
-import { type BlockHold, lend } from "./short_circuit.ts";
+import { type BlockHold, Loans } from "./short_circuit.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { TierMoves } from "./tier_moves.ts";
 
@@ -63,6 +63,7 @@ export type Extension = {
 export class BlockStore {
   readonly #deps: BlockStoreDeps;
   readonly #tiers: StorageTiers;
+  readonly #loans: Loans;
   readonly #directories: Directories;
   readonly #space: SpaceAllocator;
   readonly #reservations: Reservations;
@@ -86,6 +87,7 @@ export class BlockStore {
       clock.monotonicMs(),
     );
     this.#tiers = tiers;
+    this.#loans = new Loans({ store: this, tiers, clock });
     const onFailing = (index: number, error: RockpoolError) => void this.#lose(index, error);
     const directories = new Directories({ ...deps, quotas: tiers.quotas, onFailing });
     this.#directories = directories;
@@ -520,12 +522,16 @@ export class BlockStore {
   }
 
   /** Like `hold`, for a client process that reads the block's file by itself. */
-  async lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
+  async lockLocal(
+    blockId: BlockId,
+    signal: AbortSignal,
+    isOptional = false,
+  ): Promise<BlockHold | null> {
     if (isPartialId(blockId)) return null;
     await this.recovery.inspect(blockId);
     while (this.#packed(blockId) !== null)
       if (signal.aborted || !(await this.#unpack(blockId).catch(unlessOfDisk))) return null;
-    return lend({ store: this, tiers: this.#tiers }, blockId, signal);
+    return this.#loans.lend(blockId, signal, isOptional);
   }
 
   /** @returns false when the block was removed, or is damaged */

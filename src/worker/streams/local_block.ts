@@ -40,7 +40,7 @@ export function openLocalBlockHandler(
         const blockId = requiredBlockId(request.blockId);
         const begunMs = deps.clock.monotonicMs();
         await deps.access.read(context, blockId, null);
-        lock = await deps.store.lockLocal(blockId, context.signal);
+        lock = await deps.store.lockLocal(blockId, context.signal, request.isOptional);
         if (request.promote === true) deps.store.promote(blockId);
         if (lock === null)
           throw new RockpoolError(

@@ -2,7 +2,8 @@
  * Has the kernel read a cached file from its block's file, without this process.
  *
  * Such reads are not verified, and their descriptors cannot follow appends or patches. So by
- * default only blocks in memory are used, of stores that are mounted read-only.
+ * default only blocks in memory are used, of stores that are mounted read-only. They cannot be
+ * evicted while they are open, so by default the worker also limits their bytes.
  * @module
  */
 import { type FileHandle, open } from "node:fs/promises";
@@ -55,7 +56,7 @@ export class Passthrough {
     const mayBeInMemory = local.tierAlias === "MEM" && this.#hasRamDisk;
     if (!isForAll && !(mayBeInMemory && (await this.#isReadOnly(files, status)))) return null;
     const holding = new AbortController();
-    const loan = await local.hold(holding.signal, LOAN_MS);
+    const loan = await local.hold(holding.signal, LOAN_MS, !isForAll);
     if (loan?.isInMemory === false) this.#hasRamDisk = false;
     const id = loan && (isForAll || loan.isInMemory) ? await this.#register(loan, status) : null;
     if (id !== null) return this.#backingOf(id, holding);
