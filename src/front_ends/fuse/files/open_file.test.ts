@@ -67,6 +67,16 @@ for (const end of ["crash", "restart", "restart of a log"] as const)
     );
   });
 
+test("a first content stays in the making after a crash within the recovery of its creation", async (t) => {
+  const { cluster, write } = setUp(t);
+  const first = await cluster.create();
+  await cluster.takeOver(first); // ends before it has saved a row
+  const file = await cluster.takeOver(first);
+  await write(file, 0, Buffer.from("head"));
+  await file.commit({ isMidway: true });
+  assert.deepEqual(file.save().creator, cluster.writer.identity);
+});
+
 for (const isRestarted of [false, true])
   for (const writes of [false, true])
     test(`a read ${writes ? "by its writer hides" : "by others publishes"} a ${isRestarted ? "detached" : "running"} stream`, async (t) => {

@@ -70,7 +70,9 @@ export class FirstContent<File extends OpenFile> {
     const [view, file, { creator }] = [this.#view, this.#file, this];
     if (creator === null || file.isRemoved) return;
     const now = (await view.refresh(creator, file.node))?.status;
-    if (now?.id !== file.status.id) return;
+    // The previous process may have ended between that replacement and its row.
+    const isReplaced = !file.status.isCompleted && now?.isCompleted && now.lengthBytes === 0;
+    if (now === undefined || (now.id !== file.status.id && !isReplaced)) return;
     const versions = new Versions(view, file.node, creator);
     const status = now.isCompleted
       ? now

@@ -193,9 +193,9 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
       refusedByStore(history)
         .filter(
           (call) =>
-            (/append|patch|link/.test(call.kind) || isOnMount(call)) &&
             "writeType" in call &&
-            awaitsStore(call.writeType),
+            (isOnMount(call) ||
+              (/append|patch|link/.test(call.kind) && awaitsStore(call.writeType))),
         )
         .map((call) => ({ ...call, outcome: "unknown" })),
   },
