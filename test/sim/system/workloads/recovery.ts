@@ -319,9 +319,11 @@ export class Recovery implements Workload {
       await this.#publish(pause);
       const reading = this.#kernel.read(file);
       const isStale = (await outcomeOf(reading)) === "ESTALE";
-      // Only its session keeps a file that the spool cannot take.
+      // Only its session keeps a file that the spool cannot take, and only for a holder of the key.
       const isSpooled = bytesOf(old).length <= SPOOL_BYTES;
-      if (isStale && !isSpooled && this.#downMs >= this.#sessionTimeoutMs) return;
+      const { requiresLogins } = this.#context.dice.setup;
+      const isKept = !requiresLogins && this.#downMs < this.#sessionTimeoutMs;
+      if (isStale && !isSpooled && !isKept) return;
       assert.ok(bytesOf(old).equals(await reading), "an open file changes");
     });
   }
