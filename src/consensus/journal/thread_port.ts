@@ -4,11 +4,7 @@
  * @module
  */
 
-import {
-  MessageChannel,
-  type MessagePort,
-  receiveMessageOnPort,
-} from "node:worker_threads";
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { EXIT, messageOf } from "../../base/common/errors.ts";
 import { startThread } from "../../base/world/held_code.ts";
 import { type NodeFeature, probedFeatures } from "../../base/world/node_internals.ts";
