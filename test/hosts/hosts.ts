@@ -25,6 +25,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { DETACH_COPIED_MOUNTS } from "../process/this_host.ts";
 
 const ID = `rp${process.pid.toString(36)}`;
 const NAMESPACES = "/etc/netns";
@@ -243,6 +244,7 @@ export class Hosts {
     const { folder, namespace, installation } = this.#host(name);
     mkdirSync("/run/sshd", { recursive: true, mode: 0o755 });
     const script = [
+      DETACH_COPIED_MOUNTS,
       `mount --bind ${installation} ${this.installation}`,
       `hostname ${name}`,
       `exec /usr/sbin/sshd -D -E ${folder}/sshd.log -f ${folder}/sshd_config`,

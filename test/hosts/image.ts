@@ -7,6 +7,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { DETACH_COPIED_MOUNTS } from "../process/this_host.ts";
 
 type Stage = {
   readonly root: string;
@@ -159,6 +160,7 @@ export class Image {
     const cache = join(homedir(), ".npm");
     const script = [
       "set -e",
+      DETACH_COPIED_MOUNTS,
       more.includes("--net") ? "ip link set lo up" : "",
       'mount --rbind /usr "$ROOT/usr"',
       'mount --rbind /dev "$ROOT/dev"',

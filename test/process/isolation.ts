@@ -5,9 +5,11 @@
  */
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { DETACH_COPIED_MOUNTS } from "./this_host.ts";
 
 /** The checkout may lie below /tmp, so it is bound to its path again. */
-const SETUP = `PATH="$PATH:/usr/sbin:/sbin" && ip link set lo up && mount -t tmpfs tmpfs /tmp &&
+const SETUP = `${DETACH_COPIED_MOUNTS} &&
+  PATH="$PATH:/usr/sbin:/sbin" && ip link set lo up && mount -t tmpfs tmpfs /tmp &&
   mkdir -p "$PWD" && mount --no-canonicalize --rbind . "$PWD" && cd "$PWD" && exec "$@"`;
 
 function inNamespaces(command: readonly string[], stdio: "inherit" | "ignore"): number {

@@ -8,6 +8,12 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
+/**
+ * The first command in a new mount namespace. Its copies of other tests' mounts would keep their
+ * processes from ending after an unmount. Only root can detach them, and only root runs such tests.
+ */
+export const DETACH_COPIED_MOUNTS = "(umount -a -c -i -l -t fuse.rockpool 2>/dev/null || true)";
+
 /** Why nothing can be mounted here; false when it can. */
 export function reasonNotToMount(): string | false {
   if (process.getuid?.() !== 0) return "mounting needs root";
