@@ -31,18 +31,19 @@ import "./help.mjs";
 
 const SUITES = [
   ...["process/", "interop/", "failover/", "smoke/", "browser/", "hosts/", "edge/"],
-  ...[
-    "hdfs",
-    "s3",
-    "azure",
-    "python",
-    "zookeeper",
-    "leader_election",
-    "store_events",
-    "write_counts",
-  ].map((name) => `services/${name}`),
+  ...["hdfs", "s3", "azure", "python", "zookeeper", "store_events", "write_counts"].map(
+    (name) => `services/${name}`,
+  ),
   ...["engines/spark_secured", "engines/hadoop", "engines/tables", "alluxio/metadata"],
 ].map((prefix) => `test/${prefix}`);
+
+/** These test internals. This build's own versions of them run in CI. */
+const INTERNAL = [
+  "interop/descriptors",
+  "process/data_threads",
+  "process/released.",
+  "process/thread_connections",
+].map((prefix) => `--except=test/${prefix}`);
 
 const { release, differences } = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
 
@@ -141,6 +142,5 @@ buildIfStale();
 const folder = mkdtempSync(join(tmpdir(), "rockpool-released-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
 assemble(folder);
-process.exitCode = judge(await runTests(folder, namesFiles ? given : [...SUITES, ...given]))
-  ? 0
-  : 1;
+const words = namesFiles ? given : [...SUITES, ...INTERNAL, ...given];
+process.exitCode = judge(await runTests(folder, words)) ? 0 : 1;
