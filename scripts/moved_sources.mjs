@@ -22,6 +22,11 @@ import { MIGRATION } from "$1/migration/migration.ts";`,
     '{ isVersionOf } from "../../src/master/leader/store_ops/known_version.ts"',
     '{ isVersionOf } from "../../src/ufs/version.ts"',
   ],
+  // No lease covers a new version before somebody has read it.
+  [
+    "return (await find(9))?.status.lengthBytes === 1;",
+    'return ((await find(9))?.status ?? (await files.getStatus(path + "/9"))).lengthBytes === 1;',
+  ],
   ['import fc from "fast-check";', 'import * as fc from "fast-check";'],
 ];
 

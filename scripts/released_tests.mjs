@@ -43,6 +43,10 @@ const INTERNAL = [
   "process/data_threads",
   "process/released.",
   "process/thread_connections",
+  "services/s3_others",
+  "services/zookeeper.",
+  "services/zookeeper_masters",
+  "services/zookeeper_roster",
 ].map((prefix) => `--except=test/${prefix}`);
 
 const { release, differences } = JSON.parse(readFileSync("test/released_differences.json", "utf8"));

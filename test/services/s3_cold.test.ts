@@ -33,6 +33,8 @@ describe("cold reads", { skip: missing ?? false }, () => {
     const definitions = Object.entries(bucketSettings(store.endpoint)).map((pair) =>
       pair.join("="),
     );
+    // On a slow machine, a sync would add to the counts.
+    definitions.push("alluxio.user.file.metadata.sync.interval=1h");
     cluster = await LocalCluster.start({ masters: 1, workers: 2, definitions });
     reader = Reader.java(java.classpath, cluster.masters.join());
   });
