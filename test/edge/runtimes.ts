@@ -2,9 +2,8 @@
  * The runtimes in which the edge client is tested. Each one can run jobs.
  *
  * One is the Node that runs the tests. The others are installed once from npm into .cache/edge (700
- * MB): a newer Node, Deno, Bun, workerd and miniflare. Chromium must be installed on the system
- * (CHROMIUM_PATH). A missing runtime is skipped with a message; with REQUIRE_EDGE=1 that is a
- * failure.
+ * MB): Deno, Bun, workerd and miniflare. Chromium must be installed on the system (CHROMIUM_PATH).
+ * A missing runtime is skipped with a message; with ROCKPOOL_REQUIRE_EDGE=1 that is a failure.
  * @module
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -45,7 +44,7 @@ function packages(): Readonly<Record<string, string>> | null {
   if (process.platform !== "linux" || (arch !== "x64" && arch !== "arm64")) return null;
   const long = arch === "x64" ? "64" : "arm64";
   const deno = arch === "x64" ? "x64" : "arm64";
-  const bun = arch === "x64" ? "x64-baseline" : "aarch64";
+  const bun = arch === "x64" ? "x64" : "aarch64";
   return {
     [`@deno/linux-${deno}-glibc`]: VERSIONS.deno,
     [`@oven/bun-linux-${bun}`]: VERSIONS.bun,
@@ -354,7 +353,7 @@ export function missingRuntime(name: RuntimeName): string | false {
   }[name];
   if (path !== "" && existsSync(path)) return false;
   const text = `!!! SKIPPED: ${name} is not to be had here !!!`;
-  if (process.env["REQUIRE_EDGE"] === "1") throw new Error(text);
+  if (process.env["ROCKPOOL_REQUIRE_EDGE"] === "1") throw new Error(text);
   console.log(`\n${text}\n`);
   return text;
 }
