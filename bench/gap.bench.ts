@@ -5,8 +5,8 @@
  * - `kills [--kills=20] [--busy=MINUTES]`: one writer alone; see gap/kills.ts. `--busy` runs only
  *   this part.
  * - `rockpool` and `alluxio`: fault × client, `[--trials=5] [--faults=a,b] [--java=no]`. A freeze
- *   ends when all clients are served again, or after `[--cap=25]` seconds. Only the whole table is
- *   stored.
+ *   ends when each client is served again, or has a call that has waited for `[--cap=25]` seconds.
+ *   Only the whole table is stored.
  * @module
  */
 import { javaToolchain } from "../test/interop/java_client.ts";

@@ -26,7 +26,7 @@ export type System = {
 };
 
 export type Trial = {
-  /** Null: the client still waited when the freeze was ended. */
+  /** Null: a call has waited for longer than the cap. */
   readonly longestMs: number | null;
   /** Calls of over half a second. */
   readonly slowCalls: number;
@@ -61,17 +61,24 @@ async function prepareCalls(fault: Fault, client: Client, writer: Client): Promi
   return files.map((file) => () => client.read(file));
 }
 
-async function timeCalls(calls: readonly Call[], capMs: number): Promise<Trial> {
-  const endMs = performance.now() + capMs;
+/** @param onOverdue called when a call has waited for `capMs` */
+async function timeCalls(
+  calls: readonly Call[],
+  capMs: number | null,
+  onOverdue: () => void,
+): Promise<Trial> {
   const waitsMs: number[] = [];
   const failures: string[] = [];
   for (const call of calls) {
     const begunMs = performance.now();
+    const timer = capMs === null ? undefined : setTimeout(onOverdue, capMs);
     await call().catch((error: unknown) => failures.push(messageOf(error)));
+    clearTimeout(timer);
     waitsMs.push(Math.round(performance.now() - begunMs));
   }
+  const longestMs = Math.max(...waitsMs);
   return {
-    longestMs: performance.now() < endMs ? Math.max(...waitsMs) : null,
+    longestMs: capMs === null || longestMs < capMs ? longestMs : null,
     slowCalls: waitsMs.filter((ms) => ms > SLOW_MS).length,
     failures,
   };
@@ -91,14 +98,14 @@ async function runTrial(system: System, fault: Fault, number: number, capMs: num
   );
   const isFreeze = fault !== "leader-killed";
   victim.signal(isFreeze ? "SIGSTOP" : "SIGKILL");
-  const trials = Promise.all(
-    measured.map((calls) => timeCalls(calls, isFreeze ? capMs : Infinity)),
-  );
+  const runs = measured.map((calls) => {
+    const overdue = Promise.withResolvers<void>();
+    const trial = timeCalls(calls, isFreeze ? capMs : null, overdue.resolve);
+    return { trial, isDecided: Promise.race([trial, overdue.promise]) };
+  });
+  const trials = Promise.all(runs.map(({ trial }) => trial));
   if (isFreeze) {
-    await Promise.all([
-      delay(FREEZE_MIN_MS),
-      Promise.race([trials, delay(capMs, null, { ref: false })]),
-    ]);
+    await Promise.all([delay(FREEZE_MIN_MS), ...runs.map(({ isDecided }) => isDecided)]);
     victim.signal("SIGCONT");
   }
   await trials;
