@@ -138,10 +138,10 @@ const config :Workerd.Config = (
   writeFileSync(
     join(folder, "miniflare.mjs"),
     `import { readFileSync } from "node:fs";
-const { Miniflare } = await import(process.argv[2] + "/dist/src/index.js");
-const files = new Miniflare({ port: 0, cf: false, compatibilityDate: "${COMPATIBILITY_DATE}", modules: [
+const { Miniflare, convertV4MiniflareOptions } = await import(process.argv[2] + "/dist/src/index.js");
+const files = new Miniflare(convertV4MiniflareOptions({ port: 0, cf: false, compatibilityDate: "${COMPATIBILITY_DATE}", modules: [
   { type: "ESModule", path: "worker.js", contents: readFileSync("worker.js", "utf8") },
-  { type: "CompiledWasm", path: "edge.wasm", contents: readFileSync("edge.wasm") } ] });
+  { type: "CompiledWasm", path: "edge.wasm", contents: readFileSync("edge.wasm") } ] }));
 console.log("READY " + (await files.ready).port);
 process.stdin.on("end", () => files.dispose().then(() => process.exit(0))).resume();
 `,
