@@ -14,6 +14,7 @@ import {
   bytesOf,
   type Content,
   contentOf,
+  EMPTY,
   halvesOf,
   INCOMPLETE,
 } from "../contract/content.ts";
@@ -113,11 +114,20 @@ export class Leases implements Workload {
       if (outcome !== "ok" || !this.#seemsAbandoned(path))
         return assert.equal(outcome, "ALREADY_EXISTS");
     }
+    if (this.#hasDroppedEmpty(host, path) && (await outcomeOf(opening)) === "FAILED_PRECONDITION")
+      return;
     const holder = { ...write, host, stream: await opening };
     this.#writers.add(holder);
     if (name.startsWith("java")) this.#unfinished.add(holder);
     if (mode !== "staged")
       this.#names.set(path, { content: INCOMPLETE, ...this.#names.get(path), holder });
+  }
+
+  /** A stream of Alluxio's client that was dropped before its first byte counts as open. */
+  #hasDroppedEmpty(host: Remote<Program>, path: string): boolean {
+    return [...this.#unfinished].some(
+      (one) => one.host === host && one.path === path && one.content === EMPTY,
+    );
   }
 
   /** Alluxio's client does not renew, so its lease runs from the end of its connection. */
