@@ -133,6 +133,7 @@ async function main(): Promise<void> {
   const rivals: Rival[] = [];
   try {
     rivals.push(await startRockpool());
+    rivals.push(await startRockpool({ writesBack: true }));
     rivals.push(await startVersitygw(folder));
     rivals.push(await startSeaweedfs(folder));
     const places: Place[] = [];

@@ -29,6 +29,7 @@ const SQL = "org.apache.spark.sql.execution.datasources";
 const ROUTES: Readonly<Record<string, Route>> = {
   rockpool: { base: `alluxio://ebj@rockpool/${BUCKET}`, requestsMax: 500 },
   "negative-cache": { base: `alluxio://ebj@rockpool/${BUCKET}`, requestsMax: 250 },
+  "write-back": { base: `alluxio://ebj@rockpool/${BUCKET}`, requestsMax: 500 },
   magic: {
     base: `s3a://${BUCKET}`,
     settings: {
@@ -71,6 +72,8 @@ async function mountBucket(cluster: LocalCluster, files: FileSystem, endpoint: s
     files.setPathDefaults(path, new Map([[key, value]]));
   if (selected.includes("negative-cache"))
     await set(`/${BUCKET}/negative-cache`, "rockpool.user.metadata.negative.cache", "true");
+  if (selected.includes("write-back"))
+    await set(`/${BUCKET}/write-back`, "alluxio.user.file.writetype.default", "ASYNC_THROUGH");
 }
 
 async function assertStored({ client }: Minio, prefix: string): Promise<void> {

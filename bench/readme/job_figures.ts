@@ -52,6 +52,7 @@ export function jobs(): string {
       ["PyTorch: three epochs of 10,000 files, with checkpoints", ...trainingCosts("whole job")],
       ["… its first epoch", ...trainingCosts("first epoch")],
       ["Spark writes 100 Parquet files", sparkCost("rockpool"), sparkCost("magic")],
+      ["… with write-back", sparkCost("write-back"), sparkCost("magic")],
       ["eight hosts on 8 MB/s links read the same 64 MiB file, cold", `${cold}`, `${direct}`],
       ["… after `fs load`", `${loaded}`, `${direct}`],
     ],
@@ -69,6 +70,7 @@ export const spark = () =>
     ["route", "job"],
     [
       ["Rockpool", sparkCost("rockpool")],
+      ["Rockpool with write-back", sparkCost("write-back")],
       ["Rockpool with negative caching", sparkCost("negative-cache")],
       ["`s3a://`, magic committer", sparkCost("magic")],
       ["local disk", sparkCost("disk")],

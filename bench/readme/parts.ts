@@ -10,7 +10,7 @@ const COLD_WORK = "--work=large,footers,tree";
 /** A bench and its flags. `minutes` is its planned time on two cores. */
 export const PARTS = {
   training: { minutes: 5, words: ["training"] },
-  spark: { minutes: 3, words: ["spark", "--routes=rockpool,negative-cache,magic"] },
+  spark: { minutes: 3, words: ["spark", "--routes=rockpool,write-back,negative-cache,magic"] },
   fleet: { minutes: 11, words: ["fleet", "--only=fan-out,pooling"] },
   cold: {
     minutes: 3,

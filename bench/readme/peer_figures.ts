@@ -55,7 +55,7 @@ export function alluxio(): string {
 
 export function smallFiles(): string {
   const { s3, mount } = storedResult<Record<"s3" | "mount", Rates[]>>("small_files");
-  const systems = ["Rockpool", "SeaweedFS", "versitygw, rclone"];
+  const systems = ["Rockpool", "Rockpool, write-back", "SeaweedFS", "versitygw, rclone"];
   const ways = ["written by S3", "read by S3", "written on a mount", "read on a mount"];
   return tableOf(
     ["files of 4 KiB a second", ...systems],

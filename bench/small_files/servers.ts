@@ -23,7 +23,9 @@ export const BUCKET = "bench";
  * What was written is in the store when the answer comes, as with versitygw. By default
  * Rockpool would write it later.
  */
-const WRITE_TYPE = { "alluxio.user.file.writetype.default": "CACHE_THROUGH" };
+const WRITE_BACK = ["alluxio.user.file.writetype.default", "alluxio.proxy.s3.writetype"].map(
+  (name) => `${name}=ASYNC_THROUGH`,
+);
 
 export type Rival = {
   readonly name: string;
@@ -60,16 +62,16 @@ async function started(
   return child;
 }
 
-export async function startRockpool(): Promise<Rival> {
+export async function startRockpool({ writesBack = false } = {}): Promise<Rival> {
   const cluster = await LocalCluster.start({
     masters: 1,
     workers: 1,
-    definitions: Object.entries(WRITE_TYPE).map(([name, value]) => `${name}=${value}`),
+    definitions: writesBack ? WRITE_BACK : [],
   });
   const proxy = await S3Proxy.start(cluster);
   let mounted: string | null = null;
   return {
-    name: "Rockpool",
+    name: writesBack ? "Rockpool, write-back" : "Rockpool",
     s3: { endpoint: proxy.endpoint, accessKey: cluster.user, secret: proxy.secret },
     async mount(folder) {
       const { exit, stderr } = await cluster.cli("mount", `/${BUCKET}`, folder);
