@@ -19,10 +19,6 @@ import type { S3Place } from "./s3_client.ts";
 /** The bucket, which the mounts show. */
 export const BUCKET = "bench";
 
-/**
- * What was written is in the store when the answer comes, as with versitygw. By default
- * Rockpool would write it later.
- */
 const WRITE_BACK = ["alluxio.user.file.writetype.default", "alluxio.proxy.s3.writetype"].map(
   (name) => `${name}=ASYNC_THROUGH`,
 );
@@ -63,12 +59,9 @@ async function started(
 }
 
 export async function startRockpool({ writesBack = false } = {}): Promise<Rival> {
-  const cluster = await LocalCluster.start({
-    masters: 1,
-    workers: 1,
-    definitions: writesBack ? WRITE_BACK : [],
-  });
-  const proxy = await S3Proxy.start(cluster);
+  const definitions = writesBack ? WRITE_BACK : [];
+  const cluster = await LocalCluster.start({ masters: 1, workers: 1, definitions });
+  const proxy = await S3Proxy.start(cluster, ...definitions);
   let mounted: string | null = null;
   return {
     name: writesBack ? "Rockpool, write-back" : "Rockpool",
