@@ -35,8 +35,11 @@ const HELD_SLOT_WAIT_MS = 10_000;
 /** Uploads of files that are still being written. They can be idle for long. */
 const EARLY_MAX = 8;
 
-/** After DATA_LOSS, another worker or the writer may still have the bytes. */
-const PASSING = ["ABORTED", "CANCELLED", "DATA_LOSS"] as const;
+/**
+ * After DATA_LOSS, another worker or the writer may still have the bytes. A worker reports a lost
+ * block as OUT_OF_RANGE if its file is not journaled, as under a lazy lease.
+ */
+const PASSING = ["ABORTED", "CANCELLED", "DATA_LOSS", "OUT_OF_RANGE"] as const;
 
 export type Workers = Pick<BlockMaster, "workers"> & {
   readonly control: WorkerControl;
