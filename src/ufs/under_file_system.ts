@@ -31,6 +31,8 @@ export type UfsStatus = {
   readonly ctimeUs?: number;
   /** Set for a symbolic link that is not shown as its target. */
   readonly linkTarget?: Uint8Array;
+  /** A hint, from a store whose lookup of a directory shows its first children. */
+  readonly beginsWithDirectories?: true;
 };
 
 /**

@@ -97,3 +97,22 @@ test("a failed refetch keeps the lease, and is repeated with a backoff", async (
   assert.ok(batches.length >= 30, `${batches.length} renewals`);
   assert.ok(pages.callCount() > 2 && pages.callCount() < 45, `${pages.callCount()} pages`);
 });
+
+test("no lookup waits for the first page that misses have paid for", async (t) => {
+  const { use, pages } = fixture(t);
+  pages.mockImplementation(() => new Promise(() => {}) as never);
+  for (let name = 0; name < 100; name++) assert.equal(await use("/1/9/a", name), null);
+  assert.equal(pages.callCount(), 1);
+});
+
+test("a refused page is requested again when the misses have doubled", async (t) => {
+  const { use, pages } = fixture(t);
+  const requestedAt: number[] = [];
+  let missCount = 0;
+  pages.mockImplementation(() => (requestedAt.push(missCount) && null) as never);
+  while (++missCount <= 5000) {
+    await use("/1/9/a", missCount);
+    await new Promise(setImmediate);
+  }
+  assert.deepEqual(requestedAt, [6, 12, 24, 48, 96, 192, 384, 768, 1536, 2816, 4096]);
+});

@@ -50,6 +50,8 @@ type Directory = {
   missCount: number;
   /** The misses that pay for a first page, or for a newer copy of one. */
   threshold: number;
+  /** Those that have paid for first pages which the leader has refused. */
+  refusedMisses: number;
   /** The hits of the last lease that no page has used up. */
   creditHits: number;
   /** Without a lease, it is forgotten then. */
@@ -57,8 +59,11 @@ type Directory = {
   lease: DirectoryLease | null;
   /** A page for lookups, or a renewal. */
   fetching: Promise<void> | null;
-  /** Nobody waits for a call that also renews other directories, since one of them may hang. */
-  isInBatch: boolean;
+  /**
+   * Nobody waits for a call that also renews other directories, since one of them may hang. Nor for
+   * a first page that misses have paid for, since the leader may list the directory for it.
+   */
+  isInBackground: boolean;
 };
 
 /** Users with equal keys have equal permissions. */
@@ -241,11 +246,12 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
       missedNames: new Set(),
       missCount: 0,
       threshold: MISSED_NAMES_MIN,
+      refusedMisses: 0,
       creditHits: 0,
       endMs: performance.now() + MISSES_MS,
       lease: null,
       fetching: null,
-      isInBatch: false,
+      isInBackground: false,
     };
     this.#directories.set(key, directory);
     this.#sweepLater();
@@ -279,7 +285,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
     else if (isMiss || (!isExpired && nowMs >= page.sentMs + AGE_MS_MAX))
       this.#noteMiss(user, directory, name);
-    if (directory.isInBatch) return null;
+    if (directory.isInBackground) return null;
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || isExpired;
     return isLacking && lease.policy.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
@@ -295,6 +301,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const isPaid = hasPage ? isDue : (isDue && isSpread) || directory.creditHits >= CALLS_PER_PAGE;
     if (!isPaid || directory.fetching !== null || (this.#isFull && !hasPage)) return false;
     mark("directoryLease.paidByLookups");
+    directory.isInBackground = lease === null && directory.creditHits < CALLS_PER_PAGE;
     directory.missCount = 0;
     missedNames.clear();
     directory.creditHits -= CALLS_PER_PAGE;
@@ -314,7 +321,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     for (const [position, directory] of batch.entries()) {
       this.#renewable.delete(directory);
       directory.threshold = MISSED_NAMES_MIN;
-      directory.isInBatch = batch.length > 1;
+      directory.isInBackground = batch.length > 1;
       const answer = answers.then((pages) => pages[position] ?? null, ignoring());
       this.#expect(directory, answer, (page) => directory.lease?.renew(page, performance.now()));
     }
@@ -347,13 +354,14 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const settle = (page: LeasedPage | null) => {
       if (directory.lease !== lease) return;
       if (page !== null && (lease?.isContinuedBy(page, performance.now()) ?? true)) accept(page);
+      else if (lease === null) this.#noteRefusal(directory);
       else this.#drop(directory);
     };
     directory.fetching = answer
       .then(settle, (error: unknown) => ignoring()(error) ?? this.#backOff(directory))
       .finally(() => {
         directory.fetching = null;
-        directory.isInBatch = false;
+        directory.isInBackground = false;
       });
   }
 
@@ -385,6 +393,16 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
 
   #backOff(directory: Directory): void {
     directory.threshold = Math.min(THRESHOLD_MAX, directory.threshold * BACKOFF);
+  }
+
+  /**
+   * The leader refuses until lookups have paid for a listing, and a refusal costs it little. So the
+   * next request follows once the misses have doubled.
+   */
+  #noteRefusal(directory: Directory): void {
+    directory.creditHits = 0;
+    directory.refusedMisses += directory.threshold;
+    directory.threshold = Math.min(THRESHOLD_MAX, directory.refusedMisses);
   }
 
   #drop(directory: Directory): void {

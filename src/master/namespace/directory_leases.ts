@@ -139,8 +139,10 @@ export class DirectoryLeases {
     await begin();
     await journal.readBarrier();
     if (purpose === "ahead") return this.#loadFromWindow(call, path, false);
-    const renewed = purpose === "renewal" ? this.#listable(call, path) : null;
-    if (renewed !== null) await loader.listAhead(renewed, freshnessFor(call), LEASE_MS);
+    const found = purpose === "listing" ? null : this.#listable(call, path);
+    if (found === null) return null;
+    if (purpose === "renewal") await loader.listAhead(found, freshnessFor(call), LEASE_MS);
+    else await loader.listForLease(found, freshnessFor(call));
     return null;
   }
 

@@ -21,8 +21,11 @@ import { parseListing } from "./s3_listing_xml.ts";
 import { type Headers, routeById } from "./s3_route.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
 
-/** What has a name. "noObject" leaves open whether a directory has it. */
-export type Found = HeadedObject | "directory" | "missing" | "noObject";
+/**
+ * What has a name. "noObject" leaves open whether a directory has it, and "tree" is a directory
+ * whose first keys are in subdirectories.
+ */
+export type Found = HeadedObject | "directory" | "tree" | "missing" | "noObject";
 /** An answer to a change that is no success. */
 export type Rejection = { readonly status: number; readonly body: string };
 /** A string is the etag of a success; "" when the store tells none. */
@@ -104,7 +107,7 @@ async function lookUp(exchange: Exchange, key: string, listsAhead: boolean): Pro
   if (object !== "missing" && (object?.lengthBytes !== 0 || object.isRecoded)) return object;
   const below = await (listed ?? lookBelow(exchange, `${key}/`));
   // A directory hides an empty object of its name.
-  if (object === "missing" || below === "directory") return below;
+  if (object === "missing" || below === "directory" || below === "tree") return below;
   return below === "missing" ? object : null;
 }
 
@@ -113,8 +116,10 @@ async function lookBelow(exchange: Exchange, prefix: string): Promise<Found> {
   const listed = xml && parseListing(xml.toString());
   if (listed === null) return "noObject";
   const { objects } = pageOf(listed);
-  if (objects.some(({ key }) => !key.startsWith(TEMPORARY_PREFIX, prefix.length)))
-    return "directory";
+  const keys = objects.filter(({ key }) => !key.startsWith(TEMPORARY_PREFIX, prefix.length));
+  const below = keys.filter(({ key }) => key !== prefix); // without the directory's marker
+  if (below.length > 0 && below.every(({ key }) => key.includes("/", prefix.length))) return "tree";
+  if (keys.length > 0) return "directory";
   return listed.IsTruncated === true ? "noObject" : "missing";
 }
 

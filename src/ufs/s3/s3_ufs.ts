@@ -233,6 +233,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const found = key === this.#root ? null : await this.#bucket.lookUp?.(key, !expectsFile);
     if (found === null || found === undefined) return this.#statusByParts(key, expectsFile);
     if (typeof found === "object") return this.#statusOfObject(key, found);
+    if (found === "tree")
+      return { ...this.#directoryStatus(nameOf(key)), beginsWithDirectories: true };
     const isDirectory =
       found === "noObject"
         ? await this.#isDirectory(key)

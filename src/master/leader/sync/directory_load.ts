@@ -25,6 +25,9 @@ const VALIDATED_CHILDREN_MIN = 100;
 /** Some stores ignore where a page is to begin, or put a request's id into it. */
 const FAILED_VALIDATIONS_MAX = 3;
 
+/** All children of a directory, read before they are compared. */
+export type Children = Pick<Prefetched, "children" | "begunMs">;
+
 /** For a piece without a digest from its driver. Covers all that a sync compares. */
 function digestOf(piece: readonly UfsStatus[], rules: number): string {
   const lines = piece.map(
@@ -76,7 +79,7 @@ export class DirectoryLoad {
    * @param isAhead whether nobody has asked for the listing yet, so that it does not count
    * @returns whether the store has the directory
    */
-  async run(prefetch: () => Promise<Prefetched | null>, isAhead = false): Promise<boolean> {
+  async run(prefetch: () => Promise<Children | null>, isAhead = false): Promise<boolean> {
     const { id, directory } = this.#observed;
     const { known } = this.#reconciler;
     await this.#reconciler.restrictMountPoint(this.#observed);
@@ -152,7 +155,7 @@ export class DirectoryLoad {
     return isWhole && inode?.kind === "directory" && inode.childCount === this.#shownCount;
   }
 
-  async #read(window: Prefetched | null): Promise<boolean> {
+  async #read(window: Children | null): Promise<boolean> {
     const { directory, observation } = this.#observed;
     const expected = this.#expected?.map(({ digest }) => digest).join();
     if (window !== null && expected !== undefined && this.#digestOf(window.children) !== expected)

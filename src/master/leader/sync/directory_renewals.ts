@@ -1,15 +1,16 @@
 /**
- * Syncs a bucket's directory by one listing where many of its names are in use, and does so before
- * the sync interval ends. A few names in a large directory still take one lookup each.
+ * Syncs a directory by one listing where many of its names are in use, and does so before the sync
+ * interval ends. A few names in a large directory still take one lookup each.
+ *
+ * The listing of a folder takes one `stat` for each child, and so saves no lookups. It is made only
+ * for a lease, which saves the calls to the leader.
  * @module
  */
 
 import { BoundedMap } from "../../../base/common/bounded_map.ts";
-import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { mark } from "../../../base/common/marks.ts";
-import type { Path } from "../../../base/common/path.ts";
 import {
   AWAITED_CHILDREN_MAX,
   KEYS_PER_LOOKUP,
@@ -17,7 +18,6 @@ import {
 } from "../../../base/common/renewal_policy.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
-import { StoreDirectory } from "./store_directory.ts";
 import type { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
@@ -29,14 +29,19 @@ import { OF_OBJECTS } from "./ufs_facts.ts";
 const UNLISTED_NAMES_MIN = { ofAny: 32, ofLarge: 6 };
 const DIRECTORIES_MAX = 10_000;
 
-const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
-
 /** The use of a directory, which counts for one interval. */
 type Demand = {
   readonly policy: RenewalPolicy;
+  isOfObjects: boolean;
   endMs: number;
   renewal?: Promise<void> | undefined;
 };
+
+const newDemand = (): Demand => ({
+  policy: new RenewalPolicy(),
+  isOfObjects: false,
+  endMs: -Infinity,
+});
 
 type Used = { readonly name: string; readonly lengthBytes?: number };
 
@@ -63,24 +68,42 @@ export class DirectoryRenewals {
   noteUse(directory: DirectoryInode, child: Used, intervalMs: number): Promise<void> | undefined {
     const { id, isListed, childCount } = directory;
     const nowMs = this.#queries.now();
-    const demand = this.#demands.get(id) ?? { policy: new RenewalPolicy(), endMs: nowMs };
+    const demand = this.#demands.get(id) ?? newDemand();
     const { policy } = demand;
     if (nowMs >= demand.endMs && demand.renewal === undefined) {
       policy.names.clear();
       policy.childCount = Math.max(childCount, isListed ? 0 : assumedCount(child.lengthBytes));
+      demand.isOfObjects = this.#isOfObjects(id);
       demand.endMs = nowMs + intervalMs;
       this.#demands.set(id, demand);
     }
     policy.noteUse(child.name);
-    if (!policy.isDue(nowMs, this.#queries.known.of(id).listedMs + intervalMs, intervalMs)) return;
-    if (demand.renewal === undefined && !this.#isOfObjects(id)) return void policy.names.clear();
+    const renewal = demand.isOfObjects
+      ? this.#renewIfDue(directory, demand, intervalMs)
+      : undefined;
+    return isListed && childCount <= AWAITED_CHILDREN_MAX ? renewal : undefined;
+  }
+
+  /**
+   * A client asks for a lease, which needs a listing.
+   * @returns a running one that is worth waiting for, if the names in use have paid for it
+   */
+  noteLease(directory: DirectoryInode, intervalMs: number): Promise<void> | undefined {
+    const demand = this.#demands.get(directory.id);
+    if (demand === undefined || this.#queries.now() >= demand.endMs) return;
+    const renewal = this.#renewIfDue(directory, demand, intervalMs);
+    return demand.policy.childCount <= AWAITED_CHILDREN_MAX ? renewal : undefined;
+  }
+
+  #renewIfDue(directory: DirectoryInode, demand: Demand, intervalMs: number) {
+    const endMs = this.#queries.known.of(directory.id).listedMs + intervalMs;
+    if (!demand.policy.isDue(this.#queries.now(), endMs, intervalMs)) return;
     demand.renewal ??= this.#renew(directory, demand, intervalMs).finally(() => {
       demand.renewal = undefined;
     });
-    return isListed && childCount <= AWAITED_CHILDREN_MAX ? demand.renewal : undefined;
+    return demand.renewal;
   }
 
-  /** Listing a folder takes one `stat` for each child, and so saves nothing. */
   #isOfObjects(id: InodeId): boolean {
     const { state, ufs } = this.#parts;
     const path = state.view.pathOf(id);
@@ -90,12 +113,12 @@ export class DirectoryRenewals {
 
   async #renew({ id, isListed }: DirectoryInode, demand: Demand, intervalMs: number) {
     const { policy } = demand;
-    const [begunMs, path] = [this.#queries.now(), this.#parts.state.view.pathOf(id)];
+    const begunMs = this.#queries.now();
     const paidKeys = policy.names.size * KEYS_PER_LOOKUP;
     try {
-      if (!isListed && path !== null) await this.#requireAtMost(path, paidKeys);
-      const sinceMs = begunMs - intervalMs / 2;
-      await this.#queries.list(id, { sinceMs, walk: null, streams: false, isUnasked: true });
+      const query = { sinceMs: begunMs - intervalMs / 2, walk: null, streams: false };
+      const childrenMax = isListed ? undefined : paidKeys;
+      await this.#queries.list(id, { ...query, isUnasked: true, childrenMax });
       mark("sync.renewedByListing");
       policy.noteRenewal(begunMs, this.#queries.now(), begunMs + intervalMs);
       demand.endMs = begunMs;
@@ -103,14 +126,5 @@ export class DirectoryRenewals {
       // Lookups go on, and report what is wrong.
       policy.childCount = Math.max(2 * paidKeys, isListed ? 0 : assumedCount());
     }
-  }
-
-  async #requireAtMost(path: Path, keyCount: number): Promise<void> {
-    const { store, within } = new StoreDirectory(this.#parts, path);
-    let left = keyCount;
-    await store.listInPieces(within, async ({ length }) => {
-      left -= length;
-      if (left < 0) throw TOO_LARGE;
-    });
   }
 }

@@ -28,7 +28,10 @@ type Directory = {
   listedMs: number;
   /** When this leader created it; it was empty then. */
   createdMs: number;
-  /** Whether the last lookup of an unknown name found nothing, or a directory. */
+  /**
+   * Whether the last lookup of an unknown name found nothing, or a directory. Before that, whether
+   * its first children are directories.
+   */
   hadNoFile: boolean;
   /** The last listing's digests, kept while the namespace agrees with it. */
   digests?: readonly PageDigest[] | undefined;

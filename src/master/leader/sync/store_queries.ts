@@ -6,14 +6,16 @@
  * @module
  */
 
+import { RockpoolError } from "../../../base/common/errors.ts";
 import type { InodeId } from "../../../base/common/ids.ts";
 import { isWithin, type Path } from "../../../base/common/path.ts";
 import { SingleFlight } from "../../../base/world/concurrency.ts";
+import { joinPieces } from "../../../ufs/under_file_system.ts";
 import type { Inode } from "../../model/inode.ts";
 import { wasOnlyCached } from "../../model/listed_before.ts";
 import type { Loading, Prepared } from "../../model/listing.ts";
 import { isSettled } from "./difference.ts";
-import { DirectoryLoad } from "./directory_load.ts";
+import { type Children, DirectoryLoad } from "./directory_load.ts";
 import { ListingProgress } from "./listing_progress.ts";
 import { type Observed, OUTDATED, Reconciler } from "./reconciler.ts";
 import { CACHED, EVER, type Name, type StoreKnowledge } from "./store_knowledge.ts";
@@ -27,9 +29,26 @@ export type ListQuery = {
   readonly streams: boolean;
   /** See `Observed`. */
   readonly isUnasked?: boolean;
+  /** A larger directory fails the listing before any child is loaded. */
+  readonly childrenMax?: number | undefined;
 };
 
 type WindowQuery = Omit<ListQuery, "streams">;
+
+const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
+
+/** All children of a short directory; null if the store lacks it. */
+async function readAtMost({ directory, observation }: Observed, childrenMax: number) {
+  let left = childrenMax;
+  const children = await joinPieces((take) =>
+    directory.store.listInPieces(directory.within, async (piece) => {
+      left -= piece.length;
+      if (left < 0) throw TOO_LARGE;
+      await take(piece);
+    }),
+  );
+  return children && { children, begunMs: observation.begunMs };
+}
 
 export class StoreQueries {
   readonly known: StoreKnowledge;
@@ -108,6 +127,8 @@ export class StoreQueries {
     // A change that has brought another inode is newer than the call.
     const isReplaced = childId !== null && childId !== known?.id;
     if (observation.changed.has(name) && !isReplaced) throw OUTDATED;
+    if (childId !== null && known === null && status?.beginsWithDirectories === true)
+      this.known.note(childId, { hadNoFile: true });
     if (childId !== null) this.known.noteFound(childId, observation.begunMs);
     else if (status === null && observation.holdsFor(name))
       this.known.noteAbsent({ parentId: id, name }, observation.begunMs);
@@ -177,9 +198,12 @@ export class StoreQueries {
   }
 
   async #list(id: InodeId, query: ListQuery, progress: ListingProgress): Promise<void> {
-    const { walk, isUnasked = false } = query;
+    const { walk, isUnasked = false, childrenMax } = query;
     const exists = await this.#reconciler.observe(id, "children", async (observed) => {
-      const prefetch = () => this.#walks.enter(walk, observed.directory);
+      const prefetch = () =>
+        childrenMax === undefined
+          ? this.#walks.enter(walk, observed.directory)
+          : readAtMost(observed, childrenMax);
       return (await this.#compare({ ...observed, isUnasked }, progress, prefetch)).exists;
     });
     // If it stayed as an empty directory, readers would take the names that they have for all.
@@ -191,7 +215,7 @@ export class StoreQueries {
   async #compare(
     observed: Observed,
     progress: ListingProgress,
-    prefetch: () => Promise<Prefetched | null>,
+    prefetch: () => Promise<Children | null>,
     isAhead = false,
   ) {
     const { id, observation } = observed;

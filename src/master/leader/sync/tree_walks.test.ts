@@ -219,6 +219,25 @@ test("the lookup of a directory beside another one sends both its requests at on
   assert.equal((await fileSystem.getStatus(root, at("/t/d1"), STATUS)).isDirectory, true);
 });
 
+test("each level of a new path takes one round trip, and its file no listing", async () => {
+  const { fileSystem } = createMaster(0, 0);
+  for (const key of ["x", "a/b/c/f", "a/b/c/g", "z/f"]) s3.put(key, "x");
+  for (const path of ["/x", "/z", "/a"]) await fileSystem.getStatus(root, at(path), STATUS);
+  // A HEAD of a directory is answered only once its listing has arrived, too.
+  const listed = new Map(["a/b/", "a/b/c/"].map((prefix) => [prefix, deferred()]));
+  s3.gate = async ({ method }, { pathname, searchParams }) => {
+    if (method === "HEAD") await listed.get(`${pathname.replace("/bucket/", "")}/`)?.promise;
+    else listed.get(searchParams.get("prefix") ?? "")?.resolve();
+    return null;
+  };
+  s3.asked = [];
+  await fileSystem.getStatus(root, at("/a/b/c/f"), STATUS);
+  assert.equal(s3.asked.length, 5);
+  s3.asked = [];
+  await fileSystem.getStatus(root, at("/z/f"), STATUS);
+  assert.deepEqual(s3.asked, ["HEAD z/f"]);
+});
+
 for (const [kind, lengthBytes, lookupCount] of [
   ["small", 1, 20],
   ["large", SMALL_FILE_BYTES + 1, 6],
@@ -236,6 +255,7 @@ for (const [kind, lengthBytes, lookupCount] of [
     assert.equal(directory().isListed, kind === "large");
     // Nobody has been shown the listing that saved the lookups.
     if (kind === "small") return;
+    assert.equal(s3.asked.length, 2 + lookupCount + 2); // the directory's lookup, and one listing
     await assert.rejects(
       ended(master.world, master.fileSystem.remove(root, at("/t"), REMOVE)),
       /not in sync/,
@@ -244,3 +264,22 @@ for (const [kind, lengthBytes, lookupCount] of [
       await master.fileSystem.getStatus(call, at(`/t/f${file}`), { ...STATUS, accessBits: 4 });
     await master.fileSystem.remove(root, at("/t"), REMOVE);
   });
+
+test("a directory that is larger than its lookups have paid for loads only when it is listed", async () => {
+  const master = createMaster(0, 0);
+  for (const file of range(1300)) s3.put(`t/f${file}`, "x".repeat(file < 6 ? 2 << 20 : 1));
+  const call = { ...root, syncIntervalMs: 60_000 };
+  const lookUp = (file: number) => master.fileSystem.getStatus(call, at(`/t/f${file}`), STATUS);
+  for (const file of range(5)) await lookUp(file);
+  const [begun, released] = [deferred(), deferred()];
+  s3.gate = ({ method }) => {
+    if (method === "HEAD") return null;
+    begun.resolve();
+    return released.promise.then(() => null);
+  };
+  await Promise.all([lookUp(5), begun.promise]);
+  const listing = list(master, "/t", {}, call);
+  await yieldToEvents();
+  released.resolve();
+  assert.equal((await listing).length, 1300);
+});

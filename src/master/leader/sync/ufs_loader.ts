@@ -184,6 +184,14 @@ export class UfsLoader {
     return Math.max(0, knownMs + intervalMs - this.#queries.now());
   }
 
+  /** Lists a directory whose sync is due, if its lookups have paid for that. */
+  listForLease({ inode, path }: Listed, freshness: Freshness): Work {
+    if (inode.kind !== "directory" || this.freshForMs({ inode, path }, freshness) > 0) return;
+    const intervalMs = this.#intervalAt(path, freshness);
+    const renewal = intervalMs > 0 ? this.#renewals.noteLease(inode, intervalMs) : undefined;
+    return renewal && this.#orCached(path, freshness, () => renewal);
+  }
+
   /** Lists a directory whose sync is due within `aheadMs`, or within half of its interval. */
   listAhead({ inode, path }: Listed, freshness: Freshness, aheadMs: number): Work {
     const intervalMs = this.#intervalAt(path, freshness);
