@@ -33,6 +33,8 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
   let store: DistantStore;
   let data: ColdData;
   let fresh: () => string;
+  let proxy: S3Proxy;
+  let client: ReturnType<S3Proxy["connect"]>;
 
   before(async () => {
     server = await S3Server.start(BUCKET);
@@ -43,8 +45,12 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     const properties = new Map(settings.filter(([name]) => !name.endsWith("root.ufs")));
     fresh();
     await mounted.files.mount("/data", `s3://${BUCKET}/data`, { properties });
+    proxy = await S3Proxy.start(mounted.cluster);
+    client = proxy.connect();
   });
   after(async () => {
+    client?.destroy();
+    await proxy?.stop();
     store?.stop();
     await server?.stop();
   });
@@ -79,10 +85,17 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal(cached.requests, 0);
   });
 
-  test("an epoch through the S3 API does the same, and a GET sees a change", async (t) => {
-    const proxy = await S3Proxy.start(mounted.cluster);
-    const client = proxy.connect();
-    t.after(() => proxy.stop().finally(() => client.destroy()));
+  test("S3 reads of files that were written to a folder take one call for 10", async () => {
+    const names = SHUFFLED.slice(0, 50);
+    for (const name of names) await mounted.files.writeFile(`/written/d/${name}`, CONTENT);
+    const { calls } = await counted([...names, ...names, ...names, ...names], async (name) => {
+      const get = new GetObjectCommand({ Bucket: "written", Key: `d/${name}` });
+      return Buffer.from((await (await client.send(get)).Body?.transformToByteArray()) ?? []);
+    });
+    atMost(calls, 20);
+  });
+
+  test("an epoch through the S3 API does the same, and a GET sees a change", async () => {
     const path = fresh();
     const Prefix = `${basename(path)}/`;
     const get = async (name: number) => {
@@ -157,6 +170,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     const { files } = mounted;
     const session = await files.sessions.open();
     t.after(() => session.close());
+    await session.renew(); // a new session begins with a recall of everything
     const leases = new DirectoryCache({ session: () => session, as: (_, call) => call(files) });
     const [path, user] = [parsePath(fresh()), { key: "" }];
     const requests = t.mock.method(files.sessions, "leasePage");
@@ -226,6 +240,25 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal((await use(4, 0)).ofRead, 1);
     const header = content.subarray(0, 16_384);
     assert.deepEqual(await use(5, 0), { ofOpen: 1, ofRead: 0, bytes: header });
+  });
+
+  test("the footers of leased files take two requests with a column, and no call", async () => {
+    const content = randomBytes(16 * MiB);
+    const path = (await data.copies(content, 10))();
+    await readdir(mounted.at(path));
+    const read = async (name: number) => {
+      await using file = await open(mounted.at(`${path}/${name}`));
+      for (const position of [content.length - 16_384, 4 * MiB]) {
+        const { buffer } = await file.read({ position });
+        assert.deepEqual(buffer, content.subarray(position, position + 16_384));
+      }
+    };
+    await read(0);
+    await store.takeCounts();
+    const before = await callCount();
+    for (let name = 1; name < 10; name++) await read(name);
+    assert.equal(await callCount(), before);
+    atMost((await store.takeCounts()).requests, 2 * 9 + 1); // one slow request may be hedged
   });
 
   test("a file of 8 MiB costs one request once whole files are read, and a header stays small", async () => {

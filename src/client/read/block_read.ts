@@ -13,6 +13,7 @@
  */
 
 import { isRockpoolError, RockpoolError, type StatusName } from "../../base/common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { PAGE_BYTES, READ_WINDOW_BYTES } from "../../base/common/limits.ts";
 import { mark } from "../../base/common/marks.ts";
@@ -22,7 +23,7 @@ import { isBlockStored } from "../../base/common/revisions.ts";
 import { isDamagedInStore } from "../../base/common/store_damage.ts";
 import { sleep, throwIfAborted } from "../../base/world/waiting.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
-import type { OpenUfsBlockOptionsInit } from "../../network/proto/gen/protocol.ts";
+import type { OpenUfsBlockOptionsInit, StoredVersion } from "../../network/proto/gen/protocol.ts";
 import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import { BlockChunks } from "../../network/rpc/block_chunks.ts";
 import { readBlockCall } from "../../network/rpc/read_messages.ts";
@@ -130,8 +131,18 @@ export function ufsOptions(
     mountId: file.mountId,
     noCache: readType === "NO_CACHE",
     user,
-    ...(isWholeVersion && { fingerprint: file.ufsFingerprint, grant: file.grant }),
+    ...(isWholeVersion
+      ? { fingerprint: file.ufsFingerprint, grant: file.grant }
+      : { version: storedVersionOf(file, range.id) }),
   };
+}
+
+/** Saves the worker a call to the leader. Only the leader knows where edited or linked bytes are. */
+function storedVersionOf(file: FileStatus, blockId: bigint): StoredVersion | undefined {
+  const { ufsFingerprint: fingerprint, lengthBytes, blockSizeBytes: blockBytes } = file;
+  const isOriginal = file.revision === 0 && fileIdOfBlock(blockId as BlockId) === file.id;
+  if (!file.isPersisted || !isOriginal || fingerprint === "") return undefined;
+  return { fingerprint, lengthBytes, blockBytes };
 }
 
 /** Reads one range of one block, from one worker after another. Iterate `read` once. */

@@ -132,3 +132,18 @@ test("a short file that is read whole does not pay for a much longer one", () =>
   use(patterns, "/d/short", WHOLE);
   assert.equal(use(patterns, "/d/long", [], 100 * MiB), undefined);
 });
+
+test("a file counts as sampled after a footer, and not after a header or a long read", () => {
+  const file = { path: "/d/next", lengthBytes: LARGE, blockSizeBytes: LARGE };
+  const footer: Reads = [[LARGE - 4096, 4096]];
+  for (const [reads, isSampled] of [
+    [footer, true],
+    [[...footer, ...WHOLE], false],
+    [HEADER, false],
+    [[], false],
+  ] as const) {
+    const patterns = new LargeFilePatterns();
+    use(patterns, "/d/file", reads);
+    assert.deepEqual([patterns.isSampled(file), patterns.isSampled(file)], [isSampled, isSampled]);
+  }
+});

@@ -30,6 +30,10 @@ export function isColdAndSmall({ isPersisted, lengthBytes, blocks }: FileStatus)
   return isCold && lengthBytes <= SMALL_FILE_BYTES;
 }
 
+export function isLargeAndCold({ isPersisted, lengthBytes, blocks }: FileStatus): boolean {
+  return isPersisted && lengthBytes > SMALL_FILE_BYTES && blocks[0]?.locations.length === 0;
+}
+
 /** In the order of their names. */
 type Files = { readonly length: number; at(position: number): FileStatus | undefined };
 
@@ -120,6 +124,8 @@ type Example = {
 
 type LargeFile = Pick<FileStatus, "path" | "lengthBytes" | "blockSizeBytes">;
 
+const directoryOf = ({ path }: LargeFile) => path.slice(0, path.lastIndexOf("/"));
+
 function predictedBy(example: Example, file: LargeFile): Prediction | null {
   const { first, lengthBytes, readBytes } = example;
   if (first === null) return null;
@@ -139,17 +145,28 @@ export class LargeFilePatterns {
   /** Those that have not been spent, the newest last. */
   readonly #examples: Example[] = [];
 
-  /**
-   * A directory without an example takes another's, since tables have few files in each.
-   * @param key names this open in `noteRead`
-   */
+  /** @param key names this open in `noteRead` */
   noteOpen(key: object, file: LargeFile): Prediction | null {
-    const { path, lengthBytes } = file;
-    const directory = path.slice(0, path.lastIndexOf("/"));
+    const [directory, lengthBytes] = [directoryOf(file), file.lengthBytes];
     this.#open.set(key, { directory, lengthBytes, first: null, readBytes: 0 });
-    const at = this.#examples.findLastIndex((one) => one.directory === directory);
-    const [example] = this.#examples.splice(at, 1);
+    const [example] = this.#examples.splice(this.#exampleFor(file), 1);
     return example === undefined ? null : predictedBy(example, file);
+  }
+
+  /**
+   * Whether a small share of a file is predicted to be read. Spends no example. One that begins at
+   * the first byte does not count, since its reader may be on the way to the end.
+   */
+  isSampled(file: LargeFile): boolean {
+    const example = this.#examples.at(this.#exampleFor(file));
+    if (!example?.first?.startBytes) return false;
+    return example.readBytes <= SAMPLE.share * example.lengthBytes;
+  }
+
+  /** A directory without an example takes the newest, since tables have few files in each. */
+  #exampleFor(file: LargeFile): number {
+    const directory = directoryOf(file);
+    return this.#examples.findLastIndex((one) => one.directory === directory);
   }
 
   noteRead(key: object, startBytes: number, wantedBytes: number): void {

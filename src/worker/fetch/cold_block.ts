@@ -3,7 +3,7 @@
  * @module
  */
 import { type BlockId, hasPartialId, sequenceOf } from "../../base/common/ids.ts";
-import type { OpenUfsBlockOptions } from "../../network/proto/gen/protocol.ts";
+import type { OpenUfsBlockOptions, StoredVersion } from "../../network/proto/gen/protocol.ts";
 import type { Routing } from "../../network/proto/gen/rockpool_internal.ts";
 import type { BlockAddress, TreePlace } from "../api/worker_api.ts";
 import type { Span } from "./ordered_read.ts";
@@ -27,6 +27,8 @@ export type ColdBlock = {
   readonly isCached: boolean;
   /** The version of a file that is this one block, if its reader has named it. */
   readonly fingerprint?: string | undefined;
+  /** The same for any other file. */
+  readonly version?: StoredVersion | undefined;
   /** A worker that is said to have it, and is asked first. */
   readonly holder?: BlockAddress | undefined;
   /** Set if another worker owns it. */
@@ -93,11 +95,13 @@ export function coldBlockOf(
     isCached,
     user: ufs.user,
     fingerprint: ufs.fingerprint || undefined,
+    version: ufs.version,
   };
 }
 
-export function ufsOptionsOf({ place, offsetBytes, lengthBytes, fingerprint, user }: ColdBlock) {
-  return { offsetInFile: offsetBytes, blockSize: lengthBytes, fingerprint, user, ...place };
+export function ufsOptionsOf(block: ColdBlock) {
+  const { place, offsetBytes: offsetInFile, lengthBytes, fingerprint, version, user } = block;
+  return { offsetInFile, blockSize: lengthBytes, fingerprint, version, user, ...place };
 }
 
 /** The block after this one, without this one's peers; null at the end of the file. */

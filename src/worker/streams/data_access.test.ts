@@ -155,3 +155,14 @@ test("a revoked grant ends within ten seconds, however late it was used", async 
   await time.pass(1);
   await assert.rejects(checked.read(ann, BLOCK, ufs), { status: "PERMISSION_DENIED" });
 });
+
+test("only members of the cluster may name the version of a file", async () => {
+  const version = { fingerprint: "v", lengthBytes: 192, blockBytes: 64 };
+  const named = { ufsPath: "/ufs/file", offsetInFile: 128, version };
+  const { checked } = access();
+  assert.equal(await checked.read({ ...ann, isMember: true }, BLOCK, named), named);
+  assert.equal((await checked.read(ann, BLOCK, named))?.version, undefined);
+  const withGrant = granted();
+  const accepted = await withGrant.checked.read(ann, BLOCK, { ...withGrant.ufs, version });
+  assert.deepEqual([accepted?.fingerprint, accepted?.version], ["v", undefined]);
+});

@@ -67,9 +67,11 @@ export class CheckedAccess implements DataAccess {
   async read(
     who: Who,
     blockId: BlockId,
-    named: OpenUfsBlockOptions | null,
+    given: OpenUfsBlockOptions | null,
   ): Promise<OpenUfsBlockOptions | null> {
-    if (who.isMember) return named;
+    if (who.isMember) return given;
+    // No grant covers `version`.
+    const named = given?.version === undefined ? given : { ...given, version: undefined };
     if (named?.grant !== undefined && (await this.#isGranted(who, blockId, named))) return named;
     const ufs = named?.fingerprint === undefined ? named : { ...named, fingerprint: undefined };
     const file = await this.#mayRead(who, blockId, false);

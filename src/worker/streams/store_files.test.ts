@@ -223,3 +223,51 @@ test("an object is read under its etag, or its former one, only with the known l
     s3.stop();
   }
 });
+
+test("an object whose reader names its version takes no call, until the bucket has another", async (t) => {
+  const s3 = new FakeS3();
+  await s3.start();
+  t.after(() => s3.stop());
+  const put = (text: string, etag: string) =>
+    s3.objects.set("f", { bytes: Buffer.from(text), maker: undefined, etag });
+  put("aaaabbbb", "old");
+  await withWorker(
+    async ({ channel, master }) => {
+      master.mounts.set(1n, { uri: "s3://bucket/", isReadOnly: false });
+      master.persistenceOf = () => null; // the masters have noticed the change
+      const read = async (container: bigint, sequence: number) => {
+        const call = await channel.bidi(methods.ReadBlock);
+        const openUfsBlockOptions = {
+          ufsPath: "s3://bucket/f",
+          mountId: 1n,
+          offsetInFile: 4 * sequence,
+          blockSize: 4,
+          noCache: true,
+          version: { fingerprint: "old", lengthBytes: 8, blockBytes: 4 },
+        };
+        call.send({ blockId: blockIdOf(container, sequence), length: 4, openUfsBlockOptions });
+        let text = "";
+        for await (const { chunk } of call.responses) text += Buffer.from(chunk?.data ?? []);
+        return text;
+      };
+      assert.deepEqual([await read(1n, 1), master.questions.length], ["bbbb", 0]);
+      put("ccccdddd", "new");
+      for (const container of [1n, 2n])
+        await assert.rejects(read(container, 0), { status: "OUT_OF_RANGE" });
+    },
+    { ufs: () => new S3UnderFileSystem("/", s3.options) },
+  );
+});
+
+test("in a folder, a named version does not save the call", () =>
+  withWorker(async (fixture) => {
+    const file = fileIn(fixture);
+    file.write("a");
+    fixture.master.persistenceOf = () => null; // by its ctime
+    const fingerprint = versionOf(file.path);
+    const version = { fingerprint, lengthBytes: 2 * BLOCK_BYTES, blockBytes: BLOCK_BYTES };
+    const request = file.requestOf(1, 0);
+    const call = await fixture.channel.bidi(methods.ReadBlock);
+    call.send({ ...request, openUfsBlockOptions: { ...request.openUfsBlockOptions, version } });
+    await assert.rejects(call.responses.next(), { status: "OUT_OF_RANGE" });
+  }));

@@ -152,18 +152,19 @@ export class StoreFiles {
   async #readAt(block: ColdBlock, { mountId, ufsPath }: Place, inBlock: Range): Promise<number> {
     const { ufs, path } = await this.#mounts.locate(mountId, ufsPath, "read");
     const file = { id: fileIdOfBlock(block.id), blockId: block.id, ufsPath: ufsPath ?? path };
-    const remembered = this.#memoOf(block.id) ?? this.#rememberNamed(file, block);
+    const { objects } = ufs.capabilities;
+    const remembered =
+      this.#memoOf(block.id) ??
+      this.#rememberNamed(file, block) ??
+      (objects && this.#rememberVersion(file, block));
     let memo = remembered ?? (await this.#learn(file));
     // Alluxio's client derives the offset from the id, which is wrong for the block of an edit.
     const { offsetBytes } = memo.told.block ?? block;
     const range = { ...inBlock, positionBytes: offsetBytes + inBlock.positionBytes };
     const { pinned } = memo;
-    if (pinned !== null && ufs.capabilities.objects !== undefined)
+    if (pinned !== null && objects !== undefined)
       try {
-        return await readAndClose(
-          await ufs.capabilities.objects.openVersion(path, pinned, range.attempt),
-          range,
-        );
+        return await readAndClose(await objects.openVersion(path, pinned, range.attempt), range);
       } catch (error) {
         if (!isFinal(error)) throw error;
         // The file's status tells why. It may only have been copied, and have a new fingerprint.
@@ -211,6 +212,17 @@ export class StoreFiles {
       blockBytes: lengthBytes,
       isInPlace: false,
     });
+  }
+
+  /**
+   * The same for a file whose reader has no lease, or that has several blocks. Only for objects: in
+   * a folder the masters also compare ctimes, so they may know of a change that no worker sees.
+   */
+  #rememberVersion(file: File, { version }: ColdBlock): Memo | undefined {
+    if (version === undefined) return undefined;
+    const { fingerprint: ufsFingerprint, lengthBytes, blockBytes } = version;
+    const facts = { ufsFingerprint, lengthBytes, blockBytes };
+    return this.#remember(file, { ...facts, isInPlace: false, isPersisted: true });
   }
 
   #remember(file: File, told: FileFacts): Memo {

@@ -12,7 +12,7 @@ import { type PosixAttributes, privilegesOf } from "../../../base/common/posix.t
 import { TransientMap } from "../../../base/common/transient_map.ts";
 import type { FileStatus } from "../../../client/file_status.ts";
 import { AS_KNOWN } from "../../../client/options.ts";
-import { LargeFilePatterns } from "../../../client/read/read_patterns.ts";
+import { isLargeAndCold, LargeFilePatterns } from "../../../client/read/read_patterns.ts";
 import type { Session } from "../../../client/session/session.ts";
 import type { Identity } from "../host/identities.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
@@ -248,11 +248,15 @@ export class OpenFiles {
       const isOverwrite = truncates || !(reads || appends);
       return this.#view.confirm(actor, node, { accessBits, isOverwrite, ...SYNCED });
     }
-    // An empty file may have grown in its store, and a large one is worth fresh block locations.
     const cached = await this.#view.current(actor, node, READ, { isRead: true });
-    if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= SMALL_FILE_BYTES)
-      return cached;
+    if (cached !== null && !this.#needsNewStatus(cached)) return cached;
     return this.#view.confirm(actor, node, { accessBits: READ });
+  }
+
+  /** An empty file may have grown in its store, and a long read is worth fresh block locations. */
+  #needsNewStatus(status: FileStatus): boolean {
+    if (status.lengthBytes <= SMALL_FILE_BYTES) return status.lengthBytes === 0;
+    return !(isLargeAndCold(status) && this.#patterns.isSampled(status));
   }
 
   /** Reading shows when the store has another version. Before the first byte, that is no error. */
@@ -264,7 +268,7 @@ export class OpenFiles {
     try {
       const reader = file.readerOf(client);
       await reader.prefetch();
-      if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0) {
+      if (isLargeAndCold(status)) {
         const prediction = this.#patterns.noteOpen(file, status);
         if (prediction === null || !(await reader.prefetchPredicted(prediction)))
           await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
