@@ -108,6 +108,8 @@ export type BlockReadOptions = {
   /** Whether the reader may stop taking chunks for any time. */
   readonly mayPause: boolean;
   readonly isScan?: boolean | undefined;
+  /** Whether the reader has no byte of the file yet. */
+  readonly isFirst?: boolean;
 };
 
 /**
@@ -131,13 +133,14 @@ export function ufsOptions(
     mountId: file.mountId,
     noCache: readType === "NO_CACHE",
     user,
-    ...(isWholeVersion
-      ? { fingerprint: file.ufsFingerprint, grant: file.grant }
-      : { version: storedVersionOf(file, range.id) }),
+    ...(isWholeVersion && { fingerprint: file.ufsFingerprint, grant: file.grant }),
   };
 }
 
-/** Saves the worker a call to the leader. Only the leader knows where edited or linked bytes are. */
+/**
+ * Saves the worker a call to the leader. Only the leader knows where edited or linked bytes are.
+ * Later reads go without it: the leader may have seen a change that has left the ETag alone.
+ */
 function storedVersionOf(file: FileStatus, blockId: bigint): StoredVersion | undefined {
   const { ufsFingerprint: fingerprint, lengthBytes, blockSizeBytes: blockBytes } = file;
   const isOriginal = file.revision === 0 && fileIdOfBlock(blockId as BlockId) === file.id;
@@ -187,7 +190,10 @@ export class BlockReader {
     this.#options = options;
     this.#readType = options.readType;
     this.#signal = options.signal;
-    this.#ufs = ufsOptions(file, range, options.readType, context.user);
+    const ufs = ufsOptions(file, range, options.readType, context.user);
+    const lacksVersion = options.isFirst === true && ufs?.fingerprint === undefined;
+    const version = lacksVersion ? storedVersionOf(file, range.id) : undefined;
+    this.#ufs = ufs && version ? { ...ufs, version } : ufs;
   }
 
   get lengthBytes(): number {

@@ -156,7 +156,8 @@ export class OpenedFile {
     throwIfAborted(signal);
     this.#readType ??= await this.#context.readTypeAt(status.path, signal);
     const how = { readType: this.#readType, mayPause, isScan };
-    const readerAt: ReaderAt = (at, signal) => this.#blockAt(status, at, end, { signal, ...how });
+    const readerAt: ReaderAt = (at, signal) =>
+      this.#blockAt(status, at, end, { signal, isFirst: at === start && !this.#hasGiven, ...how });
     const isInOneBlock = (start % status.blockSizeBytes) + (end - start) <= status.blockSizeBytes;
     const chunks = isInOneBlock
       ? readerAt(start, signal).read()

@@ -226,8 +226,10 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
 
   /** Whether a name is worth a page, which has not arrived or is refused. */
   #lacksPage(user: User, path: Path): boolean {
-    const { lease, missCount = 0 } = this.#directories.get(keyOf(user, parentOf(path))) ?? {};
-    return missCount >= CALLS_PER_PAGE || Boolean(lease && !lease.pageOf(nameOf(path)));
+    const directory = this.#directories.get(keyOf(user, parentOf(path)));
+    const { lease, missCount = 0, refusedMisses = 0 } = directory ?? {};
+    if (missCount + refusedMisses >= CALLS_PER_PAGE) return true;
+    return Boolean(lease && !lease.pageOf(nameOf(path)));
   }
 
   /** Notes that a child is read. @returns the others whose prefetch that has earned */
@@ -379,6 +381,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   #keep(directory: Directory, page: LeasedPage): void {
     const nowMs = performance.now();
     const { lease } = directory;
+    directory.refusedMisses = 0;
     const bytes = lease?.memoryBytes ?? 0;
     if (this.#isFull && lease?.pageAfter(page.startAfter) === undefined) return;
     if (lease?.isContinuedBy(page, nowMs) === true) lease.put(page);

@@ -43,13 +43,10 @@ for (const [fileCount, paidCount] of [
     assert.deepEqual([childCount, listingCount()], [fileCount + 1, 1]);
   });
 
-test("a folder that was never listed takes 32 lookups, and one listing", async () => {
+test("a folder that was never listed may be huge, and gets no lease", async () => {
   const { lookUp, lease, listingCount } = await folderOf(50, false);
-  await lookUp(31);
+  await lookUp(50);
   assert.deepEqual([(await lease()).durationMs, listingCount()], [0, 0]);
-  await lookUp(32);
-  while ((await lease()).durationMs === 0) await new Promise(setImmediate);
-  assert.equal(listingCount(), 1);
 });
 
 test("a caller that always syncs gets no lease, and causes no listing", async () => {

@@ -81,7 +81,7 @@ export class DirectoryLeases {
       return child === null ? [] : { inode: child, path: childOf(path, entry.name) };
     });
     const shown = withinBlockLimit(current);
-    if (options.purpose !== "ahead") this.#parts.shown.noteLeased(inode.id);
+    if (options.purpose !== "ahead") this.#parts.shown.noteLeased(inode.id, durationMs);
     const children = leasedChildren(this.#parts, call, shown);
     const grants = sign === null ? undefined : grantsOf(children, sign);
     const recalledMax = Math.floor(inode.childCount / PAGE_CHILDREN) * CALLS_PER_PAGE;
@@ -110,7 +110,8 @@ export class DirectoryLeases {
     await this.#loadFromWindow(call, path, true);
     const found = this.#listable(call, path);
     if (found === null) return;
-    this.#parts.shown.noteLeased(found.inode.id);
+    const freshMs = this.#parts.loader.freshForMs(found, freshnessFor(call));
+    this.#parts.shown.noteLeased(found.inode.id, Math.min(LEASE_MS, freshMs));
     this.#parts.shown.noteListedToEnd(found.inode.id);
   }
 

@@ -27,7 +27,7 @@ export type ColdBlock = {
   readonly isCached: boolean;
   /** The version of a file that is this one block, if its reader has named it. */
   readonly fingerprint?: string | undefined;
-  /** The same for any other file. */
+  /** The same for a file of any length, which a member of the cluster names in its first read. */
   readonly version?: StoredVersion | undefined;
   /** A worker that is said to have it, and is asked first. */
   readonly holder?: BlockAddress | undefined;

@@ -3,7 +3,7 @@
  * interval ends. A few names in a large directory still take one lookup each.
  *
  * The listing of a folder takes one `stat` for each child, and so saves no lookups. It is made only
- * for a lease, which saves the calls to the leader.
+ * for a lease, which saves the calls to the leader, and only if the folder's size is known.
  * @module
  */
 
@@ -91,6 +91,7 @@ export class DirectoryRenewals {
   noteLease(directory: DirectoryInode, intervalMs: number): Promise<void> | undefined {
     const demand = this.#demands.get(directory.id);
     if (demand === undefined || this.#queries.now() >= demand.endMs) return;
+    if (!demand.isOfObjects && !directory.isListed) return;
     const renewal = this.#renewIfDue(directory, demand, intervalMs);
     return demand.policy.childCount <= AWAITED_CHILDREN_MAX ? renewal : undefined;
   }
@@ -116,9 +117,9 @@ export class DirectoryRenewals {
     const begunMs = this.#queries.now();
     const paidKeys = policy.names.size * KEYS_PER_LOOKUP;
     try {
-      const query = { sinceMs: begunMs - intervalMs / 2, walk: null, streams: false };
-      const childrenMax = isListed ? undefined : paidKeys;
-      await this.#queries.list(id, { ...query, isUnasked: true, childrenMax });
+      if (!isListed) await this.#queries.requireAtMost(id, paidKeys);
+      const sinceMs = begunMs - intervalMs / 2;
+      await this.#queries.list(id, { sinceMs, walk: null, streams: false, isUnasked: true });
       mark("sync.renewedByListing");
       policy.noteRenewal(begunMs, this.#queries.now(), begunMs + intervalMs);
       demand.endMs = begunMs;

@@ -201,3 +201,19 @@ test("a rename ends no protection", async () => {
   await rejects(remove(), "FAILED_PRECONDITION", /backup was changed in the under store/);
   await remove();
 });
+
+for (const [passedMs, isRefused] of [
+  [2 * MINUTE_MS - 1000, true],
+  [2 * MINUTE_MS + 1000, false],
+] as const)
+  test(`a lease may be read until it ends, so ${passedMs} ms later a delete ${isRefused ? "fails" : "succeeds"}`, async () => {
+    const watch = { sessionId: 1n, durationMs: MINUTE_MS };
+    const master = await replacedAfter(({ fileSystem }) =>
+      fileSystem.leaseDirectory(root, at("/d"), { watch, startAfter: "", purpose: "listing" }),
+    );
+    master.world.pass(passedMs);
+    await sync(master);
+    if (isRefused) await rejects(CHANGES.delete(master), "FAILED_PRECONDITION", UNSHOWN);
+    await CHANGES.delete(master);
+    assert.ok(!existsSync(join(master.root, "d/f")));
+  });

@@ -45,9 +45,11 @@ type Found = { readonly file: Inode; readonly path: Path; readonly version: Vers
 export class ShownVersions {
   readonly #parts: Parts;
   /** When a file was last read, or a directory listed. */
-  readonly #shownMs = new BoundedMap<InodeId, number>(ENTRIES_MAX, (shownMs) => {
-    this.#forgottenMs = shownMs;
-  });
+  readonly #shownMs = new BoundedMap<InodeId, number>(ENTRIES_MAX, (atMs) => this.#forget(atMs));
+  /** Until then, a client may read the children of a directory without telling the leader. */
+  readonly #leasedUntilMs = new BoundedMap<InodeId, number>(ENTRIES_MAX, (untilMs) =>
+    this.#forget(untilMs),
+  );
   /** An earlier listing of its directory has not shown such a file. */
   readonly #writtenMs = new BoundedMap<InodeId, number>(ENTRIES_MAX);
   readonly #unshown = new Map<InodeId, Unshown>();
@@ -85,15 +87,21 @@ export class ShownVersions {
   noteListed(entries: readonly { readonly inode: Inode }[]): void {
     let lastId: InodeId | null = null;
     for (const { inode } of entries) {
-      if (inode.parentId !== lastId) this.noteLeased(inode.parentId);
+      if (inode.parentId !== lastId) this.#shownMs.setNewest(inode.parentId, this.#now());
       lastId = inode.parentId;
       this.#noteShown(inode);
     }
   }
 
-  /** The holder of a lease may read any child without telling the leader. */
-  noteLeased(directoryId: InodeId): void {
+  /** Its children count as shown for as long as the lease lasts. */
+  noteLeased(directoryId: InodeId, durationMs: number): void {
+    const earlierMs = this.#leasedUntilMs.get(directoryId) ?? -Infinity;
     this.#shownMs.setNewest(directoryId, this.#now());
+    this.#leasedUntilMs.setNewest(directoryId, Math.max(earlierMs, this.#now() + durationMs));
+  }
+
+  #forget(shownMs: number): void {
+    this.#forgottenMs = Math.max(this.#forgottenMs, shownMs);
   }
 
   noteListedToEnd(directoryId: InodeId): void {
@@ -154,12 +162,15 @@ export class ShownVersions {
   #lastShownMs({ id, parentId }: Inode): number {
     const { begunMs, firstContainerId } = this.#term;
     const listedMs = this.#shownMs.get(parentId) ?? -Infinity;
-    return Math.max(
+    const leasedMs = this.#leasedUntilMs.get(parentId) ?? -Infinity;
+    const wasListed = listedMs >= (this.#writtenMs.get(id) ?? -Infinity);
+    const shownMs = Math.max(
       this.#shownMs.get(id) ?? -Infinity,
-      listedMs >= (this.#writtenMs.get(id) ?? -Infinity) ? listedMs : -Infinity,
+      wasListed ? Math.max(listedMs, leasedMs) : -Infinity,
       this.#forgottenMs,
       containerIdOf(id) < firstContainerId ? begunMs : -Infinity,
     );
+    return Math.min(shownMs, this.#now());
   }
 
   /** Looks only at the oldest directories, so that a sync of many stays linear. */

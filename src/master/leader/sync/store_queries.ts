@@ -20,7 +20,7 @@ import { ListingProgress } from "./listing_progress.ts";
 import { type Observed, OUTDATED, Reconciler } from "./reconciler.ts";
 import { CACHED, EVER, type Name, type StoreKnowledge } from "./store_knowledge.ts";
 import type { SyncParts } from "./sync_parts.ts";
-import { type Prefetched, TreeWalks, type WalkHint } from "./tree_walks.ts";
+import { TreeWalks, type WalkHint } from "./tree_walks.ts";
 
 export type ListQuery = {
   readonly sinceMs: number;
@@ -29,25 +29,25 @@ export type ListQuery = {
   readonly streams: boolean;
   /** See `Observed`. */
   readonly isUnasked?: boolean;
-  /** A larger directory fails the listing before any child is loaded. */
-  readonly childrenMax?: number | undefined;
 };
 
 type WindowQuery = Omit<ListQuery, "streams">;
 
 const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
+/** One page of a bucket. A longer directory is listed again, so that it loads in pieces. */
+const KEPT_CHILDREN_MAX = 1000;
 
-/** All children of a short directory; null if the store lacks it. */
-async function readAtMost({ directory, observation }: Observed, childrenMax: number) {
-  let left = childrenMax;
+/** Counts the children of a directory. @returns them if they are few, and the store has it */
+async function readIfShort({ directory, observation }: Observed, childrenMax: number) {
+  let count = 0;
   const children = await joinPieces((take) =>
     directory.store.listInPieces(directory.within, async (piece) => {
-      left -= piece.length;
-      if (left < 0) throw TOO_LARGE;
-      await take(piece);
+      count += piece.length;
+      if (count > childrenMax) throw TOO_LARGE;
+      if (count <= KEPT_CHILDREN_MAX) await take(piece);
     }),
   );
-  return children && { children, begunMs: observation.begunMs };
+  return children && count <= KEPT_CHILDREN_MAX ? { children, begunMs: observation.begunMs } : null;
 }
 
 export class StoreQueries {
@@ -181,29 +181,46 @@ export class StoreQueries {
    * @returns the window, if the directory now has exactly its children
    */
   async loadFromWindow(id: InodeId, { sinceMs, walk }: WindowQuery, isReached: boolean) {
-    if (walk === null || this.#isListed(id, sinceMs) || this.#listings.has(id)) return null;
-    const loaded: { window: Prefetched | null } = { window: null };
+    if (walk === null || this.#isListed(id, sinceMs)) return null;
+    const peek = ({ directory }: Observed) => this.#walks.peek(walk, directory, !isReached);
+    return this.#loadFrom(id, peek, { isUnasked: !isReached, isAhead: !isReached });
+  }
+
+  /**
+   * Precedes a listing for which nobody has asked, and takes its place if the directory is short.
+   * @throws RockpoolError CANCELLED when it has more children than this
+   */
+  async requireAtMost(id: InodeId, childrenMax: number): Promise<void> {
+    const read = (observed: Observed) => readIfShort(observed, childrenMax);
+    await this.#loadFrom(id, read, { isUnasked: true, isAhead: false });
+  }
+
+  /** Does nothing beside another listing, or if `read` has no children to offer. */
+  async #loadFrom<Read extends Children>(
+    id: InodeId,
+    read: (observed: Observed) => Promise<Read | null>,
+    { isUnasked, isAhead }: { readonly isUnasked: boolean; readonly isAhead: boolean },
+  ): Promise<Read | null> {
+    if (this.#listings.has(id)) return null;
+    const loaded: { found: Read | null } = { found: null };
     const compare = async (progress: ListingProgress) => {
       progress.begunMs = CACHED; // so every call that follows it checks the result
-      loaded.window = await this.#reconciler.observe(id, "children", async (observed) => {
-        const window = await this.#walks.peek(walk, observed.directory, !isReached);
-        if (window === null) return null;
-        const ahead = { ...observed, isUnasked: !isReached };
-        const { load } = await this.#compare(ahead, progress, async () => window, !isReached);
-        return load.agreesWithListing() ? window : null;
+      loaded.found = await this.#reconciler.observe(id, "children", async (observed) => {
+        const found = await read(observed);
+        if (found === null) return null;
+        const marked = { ...observed, isUnasked };
+        const { load } = await this.#compare(marked, progress, async () => found, isAhead);
+        return load.agreesWithListing() ? found : null;
       });
     };
     await this.#startListing(id, compare).ended;
-    return loaded.window;
+    return loaded.found;
   }
 
   async #list(id: InodeId, query: ListQuery, progress: ListingProgress): Promise<void> {
-    const { walk, isUnasked = false, childrenMax } = query;
+    const { walk, isUnasked = false } = query;
     const exists = await this.#reconciler.observe(id, "children", async (observed) => {
-      const prefetch = () =>
-        childrenMax === undefined
-          ? this.#walks.enter(walk, observed.directory)
-          : readAtMost(observed, childrenMax);
+      const prefetch = () => this.#walks.enter(walk, observed.directory);
       return (await this.#compare({ ...observed, isUnasked }, progress, prefetch)).exists;
     });
     // If it stayed as an empty directory, readers would take the names that they have for all.
