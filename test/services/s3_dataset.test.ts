@@ -170,7 +170,6 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     const { files } = mounted;
     const session = await files.sessions.open();
     t.after(() => session.close());
-    await session.renew(); // a new session begins with a recall of everything
     const leases = new DirectoryCache({ session: () => session, as: (_, call) => call(files) });
     const [path, user] = [parsePath(fresh()), { key: "" }];
     const requests = t.mock.method(files.sessions, "leasePage");

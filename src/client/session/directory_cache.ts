@@ -57,11 +57,12 @@ type Directory = {
   /** Without a lease, it is forgotten then. */
   readonly endMs: number;
   lease: DirectoryLease | null;
+  wasLeased: boolean;
   /** A page for lookups, or a renewal. */
   fetching: Promise<void> | null;
   /**
    * Nobody waits for a call that also renews other directories, since one of them may hang. Nor for
-   * a first page that misses have paid for, since the leader may list the directory for it.
+   * the very first lease that misses have paid for, since the leader may have to list for it.
    */
   isInBackground: boolean;
 };
@@ -252,6 +253,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
       creditHits: 0,
       endMs: performance.now() + MISSES_MS,
       lease: null,
+      wasLeased: false,
       fetching: null,
       isInBackground: false,
     };
@@ -303,7 +305,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     const isPaid = hasPage ? isDue : (isDue && isSpread) || directory.creditHits >= CALLS_PER_PAGE;
     if (!isPaid || directory.fetching !== null || (this.#isFull && !hasPage)) return false;
     mark("directoryLease.paidByLookups");
-    directory.isInBackground = lease === null && directory.creditHits < CALLS_PER_PAGE;
+    directory.isInBackground = !directory.wasLeased && directory.creditHits < CALLS_PER_PAGE;
     directory.missCount = 0;
     missedNames.clear();
     directory.creditHits -= CALLS_PER_PAGE;
@@ -381,6 +383,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   #keep(directory: Directory, page: LeasedPage): void {
     const nowMs = performance.now();
     const { lease } = directory;
+    directory.wasLeased = true;
     directory.refusedMisses = 0;
     const bytes = lease?.memoryBytes ?? 0;
     if (this.#isFull && lease?.pageAfter(page.startAfter) === undefined) return;
