@@ -214,6 +214,11 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.GetBlockInfoPResponse 1000 is_restarting optional bool -",
   "field alluxio.proto.dataserver.OpenUfsBlockOptions 1000 fingerprint optional string -",
   "field alluxio.proto.dataserver.OpenUfsBlockOptions 1001 grant optional bytes -",
+  "field alluxio.proto.dataserver.OpenUfsBlockOptions 1002 version optional alluxio.proto.dataserver.StoredVersion -",
+  "message alluxio.proto.dataserver.StoredVersion",
+  "field alluxio.proto.dataserver.StoredVersion 1 fingerprint required string -",
+  "field alluxio.proto.dataserver.StoredVersion 2 length_bytes required int64 -",
+  "field alluxio.proto.dataserver.StoredVersion 3 block_bytes required int64 -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {
