@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { open, readdir, readFile, statfs } from "node:fs/promises";
-import { basename } from "node:path";
+import { open, readdir, readFile, statfs, utimes, writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { parsePath } from "../../src/base/common/path.ts";
@@ -347,6 +347,25 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal(bytes, (COUNT - 1) * CONTENT.length + 1);
     // The changed file is confirmed by a lookup.
     atMost((await store.takeCounts()).requests, COUNT / 100 + 1);
+  });
+
+  test("a reader cannot name a replaced version to a new worker, though its ETag has stayed", async () => {
+    const { files, cluster } = mounted;
+    const content = randomBytes(16 * MiB);
+    const path = `${(await data.copies(content, 1))()}/0`;
+    const opened = await files.openFile(path, { readType: "NO_CACHE" });
+    assert.deepEqual(Buffer.from(await opened.readAt(0, 8)), content.subarray(0, 8));
+    const behindGateway = join(server.folder(BUCKET), path);
+    await writeFile(behindGateway, Buffer.alloc(content.length));
+    const later = new Date(Date.now() + 60_000);
+    await utimes(behindGateway, later, later);
+    const now = await files.getStatus(path, { syncIntervalMs: 0 });
+    assert.equal(now.ufsFingerprint, opened.status.ufsFingerprint);
+    assert.notEqual(now.id, opened.status.id);
+    cluster.kill("worker", 1, "SIGKILL");
+    await cluster.until("it has ended", () => !cluster.isRunning("worker", 1));
+    await cluster.startProcess("worker", 1);
+    await assert.rejects(opened.readAt(8 * MiB, 8), { status: "OUT_OF_RANGE" });
   });
 
   test("df does not show the cache's size as the bucket's limit", async () => {
