@@ -77,7 +77,7 @@ export function mountRclone({ endpoint, folder }: Site, point: string, more: obj
   });
 }
 
-function javaReader(masters: string): Reader {
+export function javaReader(masters: string): Reader {
   const java = javaToolchain();
   if (java.kind === "missing") throw new Error(`Install a JDK and Maven: ${java.why}`);
   return Reader.java(java.classpath, masters);
@@ -99,6 +99,21 @@ export async function startRockpool(
   return cluster;
 }
 
+export async function startAlluxio({ folder, endpoint, defer }: Site): Promise<AlluxioCluster> {
+  const cluster = new AlluxioCluster(folder, 19_998 + (await freePortOffset(1, 1)), {
+    settings: {
+      ...bucketSettings(endpoint),
+      "alluxio.worker.tieredstore.level0.dirs.quota": "2GB",
+      "alluxio.underfs.object.store.breadcrumbs.enabled": "false",
+      "com.amazonaws.sdk.disableEc2Metadata": "true",
+    },
+    jars: fetchJars(resolve("bench/cold/pom.xml"), "alluxio-s3"),
+  });
+  defer(() => cluster.stop());
+  await cluster.start();
+  return cluster;
+}
+
 function mountPointIn(folder: string): string {
   mkdirSync(join(folder, "files"));
   return join(folder, "files");
@@ -107,20 +122,7 @@ function mountPointIn(folder: string): string {
 export const SYSTEMS: Readonly<Record<string, (site: Site) => Promise<Reader>>> = {
   "rockpool-java": async (site) => javaReader((await startRockpool(site)).masters.join()),
 
-  async "alluxio-java"({ folder, endpoint, defer }) {
-    const cluster = new AlluxioCluster(folder, 19_998 + (await freePortOffset(1, 1)), {
-      settings: {
-        ...bucketSettings(endpoint),
-        "alluxio.worker.tieredstore.level0.dirs.quota": "2GB",
-        "alluxio.underfs.object.store.breadcrumbs.enabled": "false",
-        "com.amazonaws.sdk.disableEc2Metadata": "true",
-      },
-      jars: fetchJars(resolve("bench/cold/pom.xml"), "alluxio-s3"),
-    });
-    defer(() => cluster.stop());
-    await cluster.start();
-    return javaReader(cluster.addresses());
-  },
+  "alluxio-java": async (site) => javaReader((await startAlluxio(site)).addresses()),
 
   async "rockpool-mount"(site) {
     const cluster = await startRockpool(site);
