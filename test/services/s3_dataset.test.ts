@@ -260,6 +260,23 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     atMost((await store.takeCounts()).requests, 2 * 9 + 1); // one slow request may be hedged
   });
 
+  test("an unaligned column opens no stream, and a long read after a seek gets long ranges", async () => {
+    const content = randomBytes(96 * MiB);
+    const path = (await data.copies(content, 5))();
+    const position = 10 * MiB + 12_345;
+    const read = async (name: number, length: number) => {
+      await using file = await open(mounted.at(`${path}/${name}`));
+      const { buffer } = await file.read(Buffer.alloc(length), { position });
+      assert.ok(buffer.equals(content.subarray(position, position + length)));
+    };
+    await store.takeCounts();
+    for (const name of [0, 1, 2, 3]) await read(name, MiB);
+    // The kernel asks for 3 MiB, and the worker reads ahead by at most as much. A stream takes 15.
+    atMost((await store.takeCounts()).bytes, 4 * 9 * MiB);
+    await read(4, 80 * MiB);
+    atMost((await store.takeCounts()).requests, 60);
+  });
+
   test("a file of 8 MiB costs one request once whole files are read, and a header stays small", async () => {
     const content = randomBytes(8 * MiB);
     const path = (await data.copies(content, 16))();

@@ -116,7 +116,7 @@ export class Fetcher {
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
-    if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes);
+    if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes, isPart);
     const served = { ...demand, endBytes: Math.min(demand.endBytes, extent.endBytes) };
     const reading = this.#serve(block, extent, served, demand.isInPlace);
     this.#follow(run, block, served);

@@ -15,6 +15,8 @@ const FILES_MAX = 4096;
 const RUNS_PER_FILE = 32;
 /** Shorter runs, such as a column's chunk, are read ahead by no more than their own length. */
 const SHORT_RUN_BYTES = 2 * MiB;
+/** The same for requests that name their ends. A mount's kernel has read ahead already. */
+const SHORT_RUN_OF_PARTS_BYTES = 8 * MiB;
 const GROWTH = 4;
 /** A file that was not read for this long gives up its share of the total window. */
 const ACTIVE_MS = 500;
@@ -35,8 +37,9 @@ function continues({ nextBytes }: Run, positionBytes: number): boolean {
 }
 
 /** The window that a run needs when its reader has to wait after so many sequential bytes. */
-export function windowAfter(lengthBytes: number): number {
-  return lengthBytes < SHORT_RUN_BYTES ? lengthBytes : GROWTH * lengthBytes;
+export function windowAfter(lengthBytes: number, isOfParts = false): number {
+  const shortBytes = isOfParts ? SHORT_RUN_OF_PARTS_BYTES : SHORT_RUN_BYTES;
+  return lengthBytes < shortBytes ? lengthBytes : GROWTH * lengthBytes;
 }
 
 /** For ranges and chunks. Readers ask for whole chunks, and would otherwise need a copy of two. */
@@ -74,8 +77,8 @@ export class ReadAhead {
   }
 
   /** Notes that the reader waits for the store, after so many sequential bytes. */
-  noteStall(run: Run, lengthBytes: number): void {
-    run.windowBytes = Math.max(run.windowBytes, windowAfter(lengthBytes));
+  noteStall(run: Run, lengthBytes: number, isOfParts: boolean): void {
+    run.windowBytes = Math.max(run.windowBytes, windowAfter(lengthBytes, isOfParts));
   }
 
   /** Cuts a window to its file's part of the bytes that all files together may read ahead. */

@@ -1,9 +1,9 @@
 /**
  * Reads one version of a file at any position, fast from front to back.
  *
- * Small files are fetched whole. Of others, a read that continues the one before opens a stream, in
- * which the worker sends ahead. The kernel reads ahead with several requests at once, which may
- * come in another order, so some of what was read is kept for a while.
+ * Small files are fetched whole. Of others, a run of reads (read_run.ts) opens a stream, in which
+ * the worker sends ahead. The kernel reads ahead with several requests at once, which may come in
+ * another order, so some of what was read is kept for a while.
  * @module
  */
 
@@ -15,6 +15,7 @@ import type { Prediction } from "../../../client/read/read_patterns.ts";
 import { copyAndRelease, Payload, releaseAll, sliceAll } from "../../../data_plane/payload.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
+import { ReadRun } from "./read_run.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
@@ -109,14 +110,13 @@ class Stream {
 export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
+  readonly #run = new ReadRun();
   #whole: Promise<readonly Payload[]> | null = null;
   /** A header or footer, for the first read. */
   #predicted: { readonly startBytes: number; readonly bytes: Uint8Array } | null = null;
   #stream: Stream | null = null;
   /** The bytes of a version that the cluster does not keep. */
   #kept: Scratch | null = null;
-  /** Where the last read without a stream ended. */
-  #lastEndBytes = -1;
 
   /** @param budgets those of the mount, for a reader that may stay open */
   constructor(file: OpenedFile, budgets = new ReadBudgets()) {
@@ -207,10 +207,8 @@ export class VersionReader {
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes);
     if (this.lengthBytes <= SMALL_FILE_BYTES && this.#budget.use(this, this.lengthBytes))
       return sliceAll(await this.#fetchWhole(), offsetBytes, endBytes);
-    const continues =
-      offsetBytes >= this.#lastEndBytes && offsetBytes <= this.#lastEndBytes + SMALL_FILE_BYTES;
     const isCovered = this.#stream?.covers(offsetBytes) === true;
-    const isSequential = isCovered || (this.#lastEndBytes >= 0 && continues);
+    const isSequential = this.#run.noteRead(offsetBytes, endBytes) || isCovered;
     if (isSequential && this.#budget.use(this, STREAM_BYTES) && !isCovered) {
       this.#stream?.close();
       this.#stream = new Stream(this.#file, offsetBytes);
@@ -218,7 +216,6 @@ export class VersionReader {
     const found = await this.#readStream(offsetBytes, endBytes);
     if (found !== null) return found;
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes); // since the stream was asked
-    this.#lastEndBytes = endBytes;
     return this.#readAlone(offsetBytes, endBytes);
   }
 

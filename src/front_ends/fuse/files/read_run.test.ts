@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ReadRun } from "./read_run.ts";
+
+const MiB = 1024 * 1024;
+const from = (first: number, count: number) => Array.from({ length: count }, (_, at) => first + at);
+
+/** @returns the position of the first read that asks for a stream, in units of a read */
+function streamAt(positions: readonly number[], readBytes = MiB): number | undefined {
+  const run = new ReadRun();
+  return positions.find((at) => run.noteRead(at * readBytes, (at + 1) * readBytes));
+}
+
+test("a run from the start gets a stream at its second read, also after a footer", () => {
+  assert.equal(streamAt(from(0, 5)), 1);
+  assert.equal(streamAt([99, ...from(0, 5)]), 1);
+});
+
+test("a run after a seek gets one at its ninth read, however short the reads are", () => {
+  for (const readBytes of [4096, MiB]) assert.equal(streamAt(from(40, 20), readBytes), 48);
+});
+
+test("columns, and the reads of a page again and again, get none", () => {
+  assert.equal(streamAt([99, ...from(10, 8), ...from(30, 8), ...from(20, 8)]), undefined);
+  assert.equal(streamAt([0, 0, 0, 5, 6, ...Array(20).fill(6)]), undefined);
+  assert.equal(streamAt(from(0, 20).toReversed()), undefined);
+});
+
+test("requests that overtake each other stay one run", () => {
+  const swapped = from(0, 20).flatMap((pair) => [42 + 2 * pair, 41 + 2 * pair]);
+  assert.equal(streamAt([40, ...swapped]), 56);
+});
+
+test("a second pass over a file is a new run", () => {
+  const run = new ReadRun();
+  const pass = (first: number) =>
+    from(first, 40 - first).filter((at) => run.noteRead(at * MiB, (at + 1) * MiB))[0];
+  assert.deepEqual([pass(0), pass(0), pass(10)], [1, 1, 18]);
+});
