@@ -271,7 +271,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     };
     await store.takeCounts();
     for (const name of [0, 1, 2, 3]) await read(name, MiB);
-    // The kernel asks for 3 MiB, and the worker reads ahead by at most as much. A stream takes 15.
+    // The kernel asks for 3 MiB, and the worker reads ahead by about as much. A stream takes 15.
     atMost((await store.takeCounts()).bytes, 4 * 9 * MiB);
     await read(4, 80 * MiB);
     atMost((await store.takeCounts()).requests, 60);

@@ -15,7 +15,7 @@ const FILES_MAX = 4096;
 const RUNS_PER_FILE = 32;
 /** Shorter runs, such as a column's chunk, are read ahead by no more than their own length. */
 const SHORT_RUN_BYTES = 2 * MiB;
-/** The same for requests that name their ends. A mount's kernel has read ahead already. */
+/** The same for requests that end within their block. A mount's kernel has read ahead already. */
 const SHORT_RUN_OF_PARTS_BYTES = 8 * MiB;
 const GROWTH = 4;
 /** A file that was not read for this long gives up its share of the total window. */

@@ -16,8 +16,16 @@ test("a run from the start gets a stream at its second read, also after a footer
   assert.equal(streamAt([99, ...from(0, 5)]), 1);
 });
 
-test("a run after a seek gets one at its ninth read, however short the reads are", () => {
-  for (const readBytes of [4096, MiB]) assert.equal(streamAt(from(40, 20), readBytes), 48);
+test("a run after a seek gets one after 8 MiB, or after 64 short reads", () => {
+  assert.equal(streamAt(from(40, 99)), 48);
+  for (const readBytes of [4096, MiB / 8]) assert.equal(streamAt(from(40, 99), readBytes), 104);
+});
+
+test("a run that has a stream gets another after a short step back", () => {
+  const run = new ReadRun();
+  const read = (at: number) => run.noteRead(at * 4096, (at + 1) * 4096);
+  for (const at of from(0, 1000)) read(at);
+  assert.deepEqual([300, 301].map(read), [false, true]);
 });
 
 test("columns, and the reads of a page again and again, get none", () => {
@@ -28,7 +36,7 @@ test("columns, and the reads of a page again and again, get none", () => {
 
 test("requests that overtake each other stay one run", () => {
   const swapped = from(0, 20).flatMap((pair) => [42 + 2 * pair, 41 + 2 * pair]);
-  assert.equal(streamAt([40, ...swapped]), 56);
+  assert.equal(streamAt([40, ...swapped]), 48);
 });
 
 test("a second pass over a file is a new run", () => {

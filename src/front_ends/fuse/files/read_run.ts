@@ -10,25 +10,33 @@
 const MiB = 1024 * 1024;
 /** The kernel leaves out cached pages, and its parallel requests may come in another order. */
 const GAP_BYTES_MAX = { ahead: MiB, behind: 4 * MiB };
-/** A count, not a length, since each costs a request to a worker. */
-const READS_AFTER_SEEK = 8;
+/** A run after a seek must reach either. The count is for short reads: each costs a request. */
+const LONG_RUN = { lengthBytes: 8 * MiB, readCount: 64 };
 
 export class ReadRun {
   #startBytes = Infinity;
   #endBytes = Infinity;
+  /** Before `#endBytes` after a short step back. */
+  #lastEndBytes = Infinity;
   #readCount = 0;
 
   /** @returns whether a stream should begin at this read */
   noteRead(startBytes: number, endBytes: number): boolean {
     const gapBytes = startBytes - this.#endBytes;
     const isNear = gapBytes <= GAP_BYTES_MAX.ahead && gapBytes >= -GAP_BYTES_MAX.behind;
+    const isForward = gapBytes >= 0 || startBytes === this.#lastEndBytes;
+    this.#lastEndBytes = endBytes;
     if (!isNear || startBytes <= this.#startBytes) {
       [this.#startBytes, this.#endBytes, this.#readCount] = [startBytes, endBytes, 1];
       return false;
     }
     this.#endBytes = Math.max(this.#endBytes, endBytes);
-    if (gapBytes < 0) return false;
+    if (!isForward) return false;
     this.#readCount += 1;
-    return this.#startBytes === 0 || this.#readCount > READS_AFTER_SEEK;
+    return (
+      this.#startBytes === 0 ||
+      this.#readCount > LONG_RUN.readCount ||
+      startBytes - this.#startBytes >= LONG_RUN.lengthBytes
+    );
   }
 }

@@ -24,7 +24,7 @@ const CONNECTIONS = "/sys/fs/fuse/connections";
 const TYPE = "fuse.rockpool";
 /**
  * How far the kernel reads ahead. It reads as much around each page fault of a mapped file, which
- * must stay one request: several would look like a sequential read.
+ * must stay one request: workers would read ahead of several.
  */
 const READAHEAD_KIB = 960;
 /** Without `-c`, umount(8) asks for the folder's attributes, which waits for the cluster. */
