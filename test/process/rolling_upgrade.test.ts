@@ -14,7 +14,7 @@ import { pathToFileURL } from "node:url";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { BlockWorker } from "../../src/network/proto/gen/block_worker.ts";
-import { openChannel, type RpcChannel } from "../../src/network/rpc/channel.ts";
+import { openChannel } from "../../src/network/rpc/channel.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { relayAsNobody, whyNoOtherAccount } from "./other_account.ts";
 import { buildRelease, hasRelease, LAST_RELEASE } from "./released_build.ts";
@@ -175,17 +175,15 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     skip: whyNoOtherAccount,
   }, async () => {
     for (const { kind, number, rpcPort } of cluster.processes.nodes) {
-      await cluster.until(`${kind} ${number} is closed`, () =>
-        cluster.log(kind, number).includes("closedAfterUpgrade"),
-      );
+      // A worker that has started after the end of the upgrade was never open, and logs nothing.
+      if (kind === "master")
+        await cluster.until(`master ${number} logs the end`, () =>
+          cluster.log(kind, number).includes("closedAfterUpgrade"),
+        );
       using relay = await relayAsNobody(rpcPort);
-      const auth = { kind: "simple", user: cluster.user } as const;
-      const stranger: RpcChannel = openChannel({ host: "127.0.0.1", port: relay.port, auth });
-      await assert.rejects(
-        stranger.unary(BlockWorker.methods.ClearMetrics, {}),
-        /may not act as user/,
-      );
-      stranger.close();
+      const isClosed = () => refusesLogin(relay.port, cluster.user);
+      if (kind === "master") assert.ok(await isClosed(), `master ${number} is closed`);
+      else await cluster.until(`${kind} ${number} is closed`, isClosed);
     }
     await expectService();
     await cluster.until("a backup lacks the key of the mount", async () => {
@@ -213,6 +211,20 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     }
   });
 });
+
+/** Whether a server refuses a new connection that names a user without a proof. */
+async function refusesLogin(port: number, user: string): Promise<boolean> {
+  const channel = openChannel({ host: "127.0.0.1", port, auth: { kind: "simple", user } });
+  try {
+    await channel.unary(BlockWorker.methods.ClearMetrics, {});
+    return false;
+  } catch (error) {
+    assert.match(String(error), /may not act as user/);
+    return true;
+  } finally {
+    channel.close();
+  }
+}
 
 /** Without temporary files, which a stopped worker may leave. */
 function storedIn(folder: string): readonly string[] {
