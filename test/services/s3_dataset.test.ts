@@ -277,6 +277,25 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     atMost((await store.takeCounts()).requests, 60);
   });
 
+  test("a table's first column opens no stream, unless the job reads its files whole", async () => {
+    const content = randomBytes(48 * MiB);
+    const path = (await data.copies(content, 8))();
+    const read = async (name: number, length: number) => {
+      await using file = await open(mounted.at(`${path}/${name}`));
+      await file.read({ position: content.length - 16_384 });
+      const { buffer } = await file.read(Buffer.alloc(length), { position: 4 });
+      assert.ok(buffer.equals(content.subarray(4, 4 + length)));
+    };
+    const countsOf = async (length: number, [example = 0, ...names]: readonly number[]) => {
+      await read(example, length);
+      await store.takeCounts();
+      for (const name of names) await read(name, length);
+      return store.takeCounts();
+    };
+    atMost((await countsOf(MiB, [0, 1, 2, 3])).bytes, 3 * 9 * MiB); // a stream takes 16 MiB a file
+    atMost((await countsOf(content.length - 4, [4, 5, 6, 7])).requests, 3 * 36);
+  });
+
   test("a file of 8 MiB costs one request once whole files are read, and a header stays small", async () => {
     const content = randomBytes(8 * MiB);
     const path = (await data.copies(content, 16))();

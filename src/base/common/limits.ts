@@ -29,6 +29,8 @@ export const CHUNK_BYTES_MAX = 2 * MiB;
 export const CHUNK_BYTES = 1 * MiB;
 /** The chunk of a long, fast read between Rockpool's own processes. */
 export const LONG_CHUNK_BYTES = 8 * MiB;
+/** Adjacent reads after a seek are taken for a column's chunk, until they reach this length. */
+export const LONG_RUN_BYTES = 8 * MiB;
 /** How far a block reader may be ahead of what its client has acknowledged. */
 export const READ_WINDOW_BYTES = 4 * MiB;
 

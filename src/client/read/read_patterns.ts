@@ -1,5 +1,5 @@
 /**
- * Predicts a job's next reads from those that it has made in a directory. Pure.
+ * Predicts a job's next reads from those that it has made in a directory, and in the file. Pure.
  *
  * Only reads pay for predictions, which bounds the waste when a job changes its pattern:
  *
@@ -8,9 +8,10 @@
  *   sample fetches at most twice its bytes, and under a third of a shuffled epoch's reads wait.
  * @module
  */
-import { SMALL_FILE_BYTES } from "../../base/common/limits.ts";
+import { LONG_RUN_BYTES, SMALL_FILE_BYTES } from "../../base/common/limits.ts";
 import type { FileStatus } from "../file_status.ts";
 
+const MiB = 1024 * 1024;
 /** Longer first reads are no header or footer. */
 const PART_BYTES_MAX = SMALL_FILE_BYTES / 2;
 /** As many programs may open files at once. */
@@ -22,6 +23,10 @@ const SAMPLE = { share: 1 / 8, extraCount: 16 };
 const IN_ORDER_HITS = 6;
 /** Unread files that hide the round trips of a fast reader. */
 const IN_ORDER_LEAD = 32;
+/** The kernel leaves out cached pages, and its parallel requests may come in another order. */
+const GAP_BYTES_MAX = { ahead: MiB, behind: 4 * MiB };
+/** So many short reads make a run long, too: each costs a request. */
+const LONG_RUN_READS = 64;
 /** `done`: it was read, or needs no prefetch. */
 const STATE = { untouched: 0, prefetched: 1, done: 2 } as const;
 
@@ -111,7 +116,13 @@ export class PrefetchPlan {
 
 /** The bytes that the reader of a large file is predicted to begin with. */
 export type Prediction =
-  | { readonly kind: "part"; readonly startBytes: number; readonly lengthBytes: number }
+  | {
+      readonly kind: "part";
+      readonly startBytes: number;
+      readonly lengthBytes: number;
+      /** Only a small share of the other bytes will be read. */
+      readonly isSample?: boolean;
+    }
   | { readonly kind: "whole" };
 
 /** The reads of one large file. */
@@ -126,12 +137,17 @@ type LargeFile = Pick<FileStatus, "path" | "lengthBytes" | "blockSizeBytes">;
 
 const directoryOf = ({ path }: LargeFile) => path.slice(0, path.lastIndexOf("/"));
 
+/** One that begins at the first byte is none, since its reader may be on the way to the end. */
+function isSample({ first, readBytes, lengthBytes }: Example): boolean {
+  return first !== null && first.startBytes > 0 && readBytes <= SAMPLE.share * lengthBytes;
+}
+
 function predictedBy(example: Example, file: LargeFile): Prediction | null {
   const { first, lengthBytes, readBytes } = example;
   if (first === null) return null;
   const restBytes = lengthBytes - first.startBytes;
-  if (restBytes <= PART_BYTES_MAX)
-    return { kind: "part", startBytes: file.lengthBytes - restBytes, lengthBytes: restBytes };
+  const footer = { startBytes: file.lengthBytes - restBytes, lengthBytes: restBytes };
+  if (restBytes <= PART_BYTES_MAX) return { kind: "part", ...footer, isSample: isSample(example) };
   if (first.startBytes > 0) return null;
   // A worker begins with the whole first block.
   const isPaidFor = Math.min(file.lengthBytes, file.blockSizeBytes) <= 2 * readBytes;
@@ -153,14 +169,10 @@ export class LargeFilePatterns {
     return example === undefined ? null : predictedBy(example, file);
   }
 
-  /**
-   * Whether a small share of a file is predicted to be read. Spends no example. One that begins at
-   * the first byte does not count, since its reader may be on the way to the end.
-   */
+  /** Whether a small share of a file is predicted to be read. Spends no example. */
   isSampled(file: LargeFile): boolean {
     const example = this.#examples.at(this.#exampleFor(file));
-    if (!example?.first?.startBytes) return false;
-    return example.readBytes <= SAMPLE.share * example.lengthBytes;
+    return example !== undefined && isSample(example);
   }
 
   /** A directory without an example takes the newest, since tables have few files in each. */
@@ -183,5 +195,47 @@ export class LargeFilePatterns {
     this.#open.delete(key);
     const at = this.#examples.indexOf(example);
     if (at >= 0) this.#examples.push(...this.#examples.splice(at, 1));
+  }
+}
+
+/**
+ * Decides when adjacent reads of a file are worth a stream.
+ *
+ * A stream fetches over 10 MiB, however soon its reader stops. A run from the start of a file
+ * mostly goes on to its end, except in a sample. One that follows a seek is often a column's chunk,
+ * and the kernel splits even one unaligned read into several.
+ */
+export class ReadRun {
+  readonly #isSample: boolean;
+  #startBytes = Infinity;
+  #endBytes = Infinity;
+  /** Before `#endBytes` after a short step back. */
+  #lastEndBytes = Infinity;
+  #readCount = 0;
+  #hasSeek = false;
+
+  constructor(prediction?: Prediction) {
+    this.#isSample = prediction?.kind === "part" && prediction.isSample === true;
+  }
+
+  /** @returns whether a stream should begin at this read */
+  noteRead(startBytes: number, endBytes: number): boolean {
+    const gapBytes = startBytes - this.#endBytes;
+    const isNear = gapBytes <= GAP_BYTES_MAX.ahead && gapBytes >= -GAP_BYTES_MAX.behind;
+    const isForward = gapBytes >= 0 || startBytes === this.#lastEndBytes;
+    this.#lastEndBytes = endBytes;
+    this.#hasSeek ||= !isNear && this.#readCount > 0;
+    if (!isNear || startBytes <= this.#startBytes) {
+      [this.#startBytes, this.#endBytes, this.#readCount] = [startBytes, endBytes, 1];
+      return false;
+    }
+    this.#endBytes = Math.max(this.#endBytes, endBytes);
+    if (!isForward) return false;
+    this.#readCount += 1;
+    return (
+      (this.#startBytes === 0 && !(this.#isSample && this.#hasSeek)) ||
+      this.#readCount > LONG_RUN_READS ||
+      startBytes - this.#startBytes >= LONG_RUN_BYTES
+    );
   }
 }

@@ -8,15 +8,13 @@
  */
 import { BoundedMap } from "../../base/common/bounded_map.ts";
 import type { InodeId } from "../../base/common/ids.ts";
-import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { LONG_RUN_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 
 const MiB = 1024 * 1024;
 const FILES_MAX = 4096;
 const RUNS_PER_FILE = 32;
 /** Shorter runs, such as a column's chunk, are read ahead by no more than their own length. */
 const SHORT_RUN_BYTES = 2 * MiB;
-/** The same for requests that end within their block. A mount's kernel has read ahead already. */
-const SHORT_RUN_OF_PARTS_BYTES = 8 * MiB;
 const GROWTH = 4;
 /** A file that was not read for this long gives up its share of the total window. */
 const ACTIVE_MS = 500;
@@ -36,9 +34,12 @@ function continues({ nextBytes }: Run, positionBytes: number): boolean {
   return positionBytes >= nextBytes && positionBytes < nextBytes + PAGE_BYTES;
 }
 
-/** The window that a run needs when its reader has to wait after so many sequential bytes. */
+/**
+ * The window that a run needs when its reader has to wait after so many sequential bytes.
+ * @param isOfParts its requests end within their block: a mount's kernel has read ahead already
+ */
 export function windowAfter(lengthBytes: number, isOfParts = false): number {
-  const shortBytes = isOfParts ? SHORT_RUN_OF_PARTS_BYTES : SHORT_RUN_BYTES;
+  const shortBytes = isOfParts ? LONG_RUN_BYTES : SHORT_RUN_BYTES;
   return lengthBytes < shortBytes ? lengthBytes : GROWTH * lengthBytes;
 }
 

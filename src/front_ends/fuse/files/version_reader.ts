@@ -1,7 +1,7 @@
 /**
  * Reads one version of a file at any position, fast from front to back.
  *
- * Small files are fetched whole. Of others, a run of reads (read_run.ts) opens a stream, in which
+ * Small files are fetched whole. Of others, a run of reads (`ReadRun`) opens a stream, in which
  * the worker sends ahead. The kernel reads ahead with several requests at once, which may come in
  * another order, so some of what was read is kept for a while.
  * @module
@@ -11,11 +11,10 @@ import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { copyOf } from "../../../base/kernels/copy_bytes.ts";
 import type { Chunks } from "../../../client/read/buffered_chunks.ts";
 import type { OpenedFile } from "../../../client/read/opened_file.ts";
-import type { Prediction } from "../../../client/read/read_patterns.ts";
+import { type Prediction, ReadRun } from "../../../client/read/read_patterns.ts";
 import { copyAndRelease, Payload, releaseAll, sliceAll } from "../../../data_plane/payload.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
-import { ReadRun } from "./read_run.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
@@ -110,7 +109,7 @@ class Stream {
 export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
-  readonly #run = new ReadRun();
+  #run = new ReadRun();
   #whole: Promise<readonly Payload[]> | null = null;
   /** A header or footer, for the first read. */
   #predicted: { readonly startBytes: number; readonly bytes: Uint8Array } | null = null;
@@ -168,6 +167,7 @@ export class VersionReader {
 
   /** Fetches the predicted first bytes of a large file. @returns false if memory is short */
   async prefetchPredicted(prediction: Prediction): Promise<boolean> {
+    this.#run = new ReadRun(prediction);
     if (prediction.kind === "part") {
       const { startBytes, lengthBytes } = prediction;
       const bytes = copyAndRelease(await this.#file.payloadsAt(startBytes, lengthBytes));

@@ -1,19 +1,36 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReadRun } from "./read_run.ts";
+import { LargeFilePatterns, ReadRun } from "./read_patterns.ts";
 
 const MiB = 1024 * 1024;
 const from = (first: number, count: number) => Array.from({ length: count }, (_, at) => first + at);
 
 /** @returns the position of the first read that asks for a stream, in units of a read */
-function streamAt(positions: readonly number[], readBytes = MiB): number | undefined {
-  const run = new ReadRun();
+function streamAt(positions: readonly number[], readBytes = MiB, run = new ReadRun()) {
   return positions.find((at) => run.noteRead(at * readBytes, (at + 1) * readBytes));
 }
 
 test("a run from the start gets a stream at its second read, also after a footer", () => {
   assert.equal(streamAt(from(0, 5)), 1);
   assert.equal(streamAt([99, ...from(0, 5)]), 1);
+});
+
+test("after a sampled file, a first column is like any other, and a plain scan is not", () => {
+  const streamAfter = (example: readonly number[], positions: readonly number[]) => {
+    const patterns = new LargeFilePatterns();
+    const file = { path: "/d/file", lengthBytes: 99 * MiB + 1, blockSizeBytes: 64 * MiB };
+    patterns.noteOpen(file, file);
+    for (const at of example) patterns.noteRead(file, at * MiB, MiB);
+    return streamAt(positions, MiB, new ReadRun(patterns.noteOpen({}, file) ?? undefined));
+  };
+  const [sample, whole] = [
+    [99, 0, 1],
+    [99, ...from(0, 99)],
+  ];
+  assert.equal(streamAfter(sample, sample), undefined);
+  assert.equal(streamAfter(sample, whole), 8);
+  assert.equal(streamAfter(sample, from(0, 99)), 1);
+  assert.equal(streamAfter(whole, whole), 1);
 });
 
 test("a run after a seek gets one after 8 MiB, or after 64 short reads", () => {
