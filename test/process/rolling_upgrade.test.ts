@@ -115,9 +115,10 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     await cluster?.stop();
   });
 
-  async function run(...words: readonly string[]): Promise<void> {
+  async function run(...words: readonly string[]): Promise<string> {
     const { exit, stdout, stderr } = await cluster.cli(...words);
     assert.equal(exit, 0, `${words.join(" ")}: ${stdout}${stderr}`);
+    return stdout;
   }
 
   /** Every client makes progress with the present mix of builds, and old data is intact. */
@@ -175,19 +176,20 @@ describe(`a rolling upgrade from ${LAST_RELEASE}`, { skip: !hasRelease(LAST_RELE
     skip: whyNoOtherAccount,
   }, async () => {
     for (const { kind, number, rpcPort } of cluster.processes.nodes) {
-      // A worker that has started after the end of the upgrade was never open, and logs nothing.
-      if (kind === "master")
-        await cluster.until(`master ${number} logs the end`, () =>
+      // The last worker may have started after the end of the upgrade. It logs nothing then.
+      const wasOpen = kind !== "worker" || number !== 2;
+      if (wasOpen)
+        await cluster.until(`${kind} ${number} logs the end`, () =>
           cluster.log(kind, number).includes("closedAfterUpgrade"),
         );
       using relay = await relayAsNobody(rpcPort);
       const isClosed = () => refusesLogin(relay.port, cluster.user);
-      if (kind === "master") assert.ok(await isClosed(), `master ${number} is closed`);
+      if (wasOpen) assert.ok(await isClosed(), `${kind} ${number} is closed`);
       else await cluster.until(`${kind} ${number} is closed`, isClosed);
     }
     await expectService();
     await cluster.until("a backup lacks the key of the mount", async () => {
-      const { stdout } = await cluster.cli("fsadmin", "backup", "--local", cluster.dir);
+      const stdout = await run("fsadmin", "backup", "--local", cluster.dir);
       const [path = ""] = /\/\S+\.rockpool/.exec(stdout) ?? [];
       const backup = readFileSync(path.replace(/^\/+/, "/"), "latin1");
       return backup.includes("sealed:1:") && !backup.includes(STORE_KEY);

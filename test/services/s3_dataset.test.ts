@@ -277,23 +277,20 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     atMost((await store.takeCounts()).requests, 60);
   });
 
-  test("a table's first column opens no stream, unless the job reads its files whole", async () => {
+  test("the first column of a sampled table opens no stream", async () => {
     const content = randomBytes(48 * MiB);
-    const path = (await data.copies(content, 8))();
-    const read = async (name: number, length: number) => {
+    const path = (await data.copies(content, 5))();
+    const read = async (name: number) => {
       await using file = await open(mounted.at(`${path}/${name}`));
       await file.read({ position: content.length - 16_384 });
-      const { buffer } = await file.read(Buffer.alloc(length), { position: 4 });
-      assert.ok(buffer.equals(content.subarray(4, 4 + length)));
+      const { buffer } = await file.read(Buffer.alloc(MiB), { position: 4 });
+      assert.ok(buffer.equals(content.subarray(4, 4 + MiB)));
     };
-    const countsOf = async (length: number, [example = 0, ...names]: readonly number[]) => {
-      await read(example, length);
-      await store.takeCounts();
-      for (const name of names) await read(name, length);
-      return store.takeCounts();
-    };
-    atMost((await countsOf(MiB, [0, 1, 2, 3])).bytes, 3 * 9 * MiB); // a stream takes 16 MiB a file
-    atMost((await countsOf(content.length - 4, [4, 5, 6, 7])).requests, 3 * 36);
+    await read(0);
+    await store.takeCounts();
+    for (const name of [1, 2, 3, 4]) await read(name);
+    // About 5 MiB a file. A stream takes 16, and one may open if a close reaches the mount late.
+    atMost((await store.takeCounts()).bytes, 4 * 12 * MiB);
   });
 
   test("a file of 8 MiB costs one request once whole files are read, and a header stays small", async () => {

@@ -131,13 +131,15 @@ type Example = {
   readonly lengthBytes: number;
   first: { readonly startBytes: number; readonly lengthBytes: number } | null;
   readBytes: number;
+  /** It is closed, or was read whole. */
+  isFinished: boolean;
 };
 
 type LargeFile = Pick<FileStatus, "path" | "lengthBytes" | "blockSizeBytes">;
 
 const directoryOf = ({ path }: LargeFile) => path.slice(0, path.lastIndexOf("/"));
 
-/** One that begins at the first byte is none, since its reader may be on the way to the end. */
+/** A file that is first read at byte 0 is no sample: its reader may be on the way to the end. */
 function isSample({ first, readBytes, lengthBytes }: Example): boolean {
   return first !== null && first.startBytes > 0 && readBytes <= SAMPLE.share * lengthBytes;
 }
@@ -147,7 +149,8 @@ function predictedBy(example: Example, file: LargeFile): Prediction | null {
   if (first === null) return null;
   const restBytes = lengthBytes - first.startBytes;
   const footer = { startBytes: file.lengthBytes - restBytes, lengthBytes: restBytes };
-  if (restBytes <= PART_BYTES_MAX) return { kind: "part", ...footer, isSample: isSample(example) };
+  if (restBytes <= PART_BYTES_MAX)
+    return { kind: "part", ...footer, isSample: example.isFinished && isSample(example) };
   if (first.startBytes > 0) return null;
   // A worker begins with the whole first block.
   const isPaidFor = Math.min(file.lengthBytes, file.blockSizeBytes) <= 2 * readBytes;
@@ -161,10 +164,10 @@ export class LargeFilePatterns {
   /** Those that have not been spent, the newest last. */
   readonly #examples: Example[] = [];
 
-  /** @param key names this open in `noteRead` */
+  /** @param key names this open in `noteRead` and `noteEnd` */
   noteOpen(key: object, file: LargeFile): Prediction | null {
     const [directory, lengthBytes] = [directoryOf(file), file.lengthBytes];
-    this.#open.set(key, { directory, lengthBytes, first: null, readBytes: 0 });
+    this.#open.set(key, { directory, lengthBytes, first: null, readBytes: 0, isFinished: false });
     const [example] = this.#examples.splice(this.#exampleFor(file), 1);
     return example === undefined ? null : predictedBy(example, file);
   }
@@ -190,9 +193,15 @@ export class LargeFilePatterns {
       example.first = { startBytes, lengthBytes };
       if (this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
     }
-    if (example.readBytes < example.lengthBytes) return;
-    // Its reader is about to open the next file, while newer examples are unfinished.
+    if (example.readBytes >= example.lengthBytes) this.noteEnd(key);
+  }
+
+  noteEnd(key: object): void {
+    const example = this.#open.get(key);
+    if (example === undefined) return;
     this.#open.delete(key);
+    example.isFinished = true;
+    // Its reader is about to open the next file, while newer examples are unfinished.
     const at = this.#examples.indexOf(example);
     if (at >= 0) this.#examples.push(...this.#examples.splice(at, 1));
   }
@@ -202,11 +211,12 @@ export class LargeFilePatterns {
  * Decides when adjacent reads of a file are worth a stream.
  *
  * A stream fetches over 10 MiB, however soon its reader stops. A run from the start of a file
- * mostly goes on to its end, except in a sample. One that follows a seek is often a column's chunk,
- * and the kernel splits even one unaligned read into several.
+ * mostly goes on to its end, except in a sample. A run after a seek is often a column's chunk, and
+ * the kernel splits even one unaligned read into several.
  */
 export class ReadRun {
-  readonly #isSample: boolean;
+  /** As predicted, until a run gets a stream. */
+  #isSample: boolean;
   #startBytes = Infinity;
   #endBytes = Infinity;
   /** Before `#endBytes` after a short step back. */
@@ -232,10 +242,11 @@ export class ReadRun {
     this.#endBytes = Math.max(this.#endBytes, endBytes);
     if (!isForward) return false;
     this.#readCount += 1;
-    return (
+    const isLong =
       (this.#startBytes === 0 && !(this.#isSample && this.#hasSeek)) ||
       this.#readCount > LONG_RUN_READS ||
-      startBytes - this.#startBytes >= LONG_RUN_BYTES
-    );
+      startBytes - this.#startBytes >= LONG_RUN_BYTES;
+    if (isLong) this.#isSample = false;
+    return isLong;
   }
 }

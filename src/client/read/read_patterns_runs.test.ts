@@ -15,22 +15,34 @@ test("a run from the start gets a stream at its second read, also after a footer
   assert.equal(streamAt([99, ...from(0, 5)]), 1);
 });
 
+const FILE = { path: "/d/file", lengthBytes: 99 * MiB + 1, blockSizeBytes: 64 * MiB };
+const SAMPLE = [99, 0, 1];
+const WHOLE = [99, ...from(0, 99)];
+
+/** The run of a file that is opened after these others. The first ones are closed. */
+function runAfter(examples: readonly (readonly number[])[], closedCount = examples.length) {
+  const patterns = new LargeFilePatterns();
+  for (const example of examples) patterns.noteOpen(example, FILE);
+  for (const example of examples)
+    for (const at of example) patterns.noteRead(example, at * MiB, MiB);
+  for (const example of examples.slice(0, closedCount)) patterns.noteEnd(example);
+  return new ReadRun(patterns.noteOpen({}, FILE) ?? undefined);
+}
+
 test("after a sampled file, a first column is like any other, and a plain scan is not", () => {
-  const streamAfter = (example: readonly number[], positions: readonly number[]) => {
-    const patterns = new LargeFilePatterns();
-    const file = { path: "/d/file", lengthBytes: 99 * MiB + 1, blockSizeBytes: 64 * MiB };
-    patterns.noteOpen(file, file);
-    for (const at of example) patterns.noteRead(file, at * MiB, MiB);
-    return streamAt(positions, MiB, new ReadRun(patterns.noteOpen({}, file) ?? undefined));
-  };
-  const [sample, whole] = [
-    [99, 0, 1],
-    [99, ...from(0, 99)],
-  ];
-  assert.equal(streamAfter(sample, sample), undefined);
-  assert.equal(streamAfter(sample, whole), 8);
-  assert.equal(streamAfter(sample, from(0, 99)), 1);
-  assert.equal(streamAfter(whole, whole), 1);
+  assert.equal(streamAt(SAMPLE, MiB, runAfter([SAMPLE])), undefined);
+  assert.equal(streamAt(from(0, 99), MiB, runAfter([SAMPLE])), 1);
+  assert.equal(streamAt(WHOLE, MiB, runAfter([WHOLE])), 1);
+});
+
+test("among parallel readers, only a closed file shows that the job samples", () => {
+  assert.equal(streamAt(WHOLE, MiB, runAfter([SAMPLE], 0)), 1);
+  assert.equal(streamAt(SAMPLE, MiB, runAfter([SAMPLE, [99]], 1)), undefined);
+});
+
+test("a long run ends the prediction of a sample", () => {
+  const run = runAfter([SAMPLE]);
+  assert.deepEqual([streamAt(WHOLE, MiB, run), streamAt(WHOLE, MiB, run)], [8, 1]);
 });
 
 test("a run after a seek gets one after 8 MiB, or after 64 short reads", () => {

@@ -618,6 +618,7 @@ export class OpenFiles {
     if (node.openCount > 0) return;
     invariant(this.#handlesOf(node).length === 0, "a closed file has no handles");
     const file = this.#byNode.get(node.id)?.file;
+    if (file !== undefined) this.#patterns.noteEnd(file);
     this.#byNode.delete(node.id);
     node.open = null;
     if (node.servedOpen === "seen") node.servedOpen = "none";
