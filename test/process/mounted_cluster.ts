@@ -6,8 +6,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { type FileHandle, mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, before } from "node:test";
+import { PidFile } from "../../src/base/world/pid_file.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { mountAt } from "../../src/front_ends/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -75,11 +76,11 @@ export function useMount(
       assert.equal((await cli("unmount", folderOf(host))).exit, 0);
       await mount(folderOf(host));
     },
-    /** The process that serves a mount. */
+    /** The process that serves a mount. `fuse stat` would probe the mounts of other tests too. */
     async pid(host: number): Promise<number> {
-      const { stdout } = await cluster.cli("fuse", "stat", `-Dalluxio.logs.dir=${logs()}`);
-      const found = new RegExp(`on ${folderOf(host)} \\(process (\\d+)\\)`).exec(stdout);
-      return Number(found?.[1] ?? assert.fail(stdout));
+      const ending = `${basename(folderOf(host))}.pid`;
+      const name = readdirSync(logs()).find((one) => one.endsWith(ending)) ?? ending;
+      return new PidFile(join(logs(), name)).running()?.pid ?? assert.fail("no process serves it");
     },
     /** The text of a file in the cluster. */
     text: async (path: string) => Buffer.from(await files.readFile(path)).toString(),

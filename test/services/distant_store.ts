@@ -18,13 +18,19 @@ const PAUSE_MIN_MS = 2;
 const QUIET_MS = 250;
 const PIECE_BYTES = 256 * 1024;
 const REQUEST = /^(GET|HEAD|PUT|POST|DELETE) \//;
+/** Enough for the first line of a request. */
+const HEAD_BYTES = 1024;
+const READ = /^GET (?!\S*[?&]list-type=)/;
+
+/** `reads` are the requests for the bytes of objects. */
+export type Counts = { requests: number; reads: number; bytes: number };
 
 export class DistantStore {
   distance = NEAR;
   readonly #server = createServer({ noDelay: true }, (client) => this.#join(client));
   readonly #clients = new Set<Socket>();
   readonly #port: number;
-  #counts = { requests: 0, bytes: 0 };
+  #counts = { requests: 0, reads: 0, bytes: 0 };
 
   private constructor(port: number) {
     this.#port = port;
@@ -43,13 +49,13 @@ export class DistantStore {
   }
 
   /** The counts since the last call, once background fetches have ended or paused. */
-  async takeCounts(): Promise<{ requests: number; bytes: number }> {
+  async takeCounts(): Promise<Counts> {
     for (let seen = ""; seen !== JSON.stringify(this.#counts);) {
       seen = JSON.stringify(this.#counts);
       await delay(QUIET_MS);
     }
     const counts = this.#counts;
-    this.#counts = { requests: 0, bytes: 0 };
+    this.#counts = { requests: 0, reads: 0, bytes: 0 };
     return counts;
   }
 
@@ -81,8 +87,10 @@ export class DistantStore {
       onread: { buffer, callback },
     });
     client.on("data", (piece: Buffer) => {
-      if (REQUEST.test(piece.toString("latin1", 0, 8))) {
+      const head = piece.toString("latin1", 0, HEAD_BYTES);
+      if (REQUEST.test(head)) {
         this.#counts.requests++;
+        if (READ.test(head)) this.#counts.reads++;
         dueMs = performance.now() + this.distance.firstByteMs;
       }
       pass(piece, client.pause(), store);

@@ -16,7 +16,7 @@ import { useMount } from "../process/mounted_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
 import { reasonNotToMount } from "../process/this_host.ts";
 import { BUCKET, bucketOptions, bucketSettings, ColdData, MiB } from "./cold_data.ts";
-import { DistantStore } from "./distant_store.ts";
+import { type Counts, DistantStore } from "./distant_store.ts";
 import { S3Server } from "./s3_servers.ts";
 
 const COUNT = 500;
@@ -74,15 +74,22 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
   }
   const atMost = (value: number, limit: number) => assert.ok(value <= limit, `${value} > ${limit}`);
 
+  /** On a slow host the sync of the directory becomes due, which takes a lookup and a listing. */
+  function assertCached({ reads, requests }: Counts): void {
+    assert.equal(reads, 0);
+    atMost(requests, COUNT / 100);
+  }
+
   test("an epoch makes one call for 20 files, and fetches each once", async () => {
     const path = fresh();
     const cold = await epoch(path);
     atMost(cold.calls, COUNT / 20);
+    assert.ok(cold.reads >= COUNT);
     atMost(cold.requests, 1.02 * COUNT); // slow requests are hedged
     await mounted.mountAgain(0);
     const cached = await epoch(path);
     atMost(cached.calls, COUNT / 20);
-    assert.equal(cached.requests, 0);
+    assertCached(cached);
   });
 
   test("S3 reads of files that were written to a folder take one call for 10", async () => {
@@ -340,7 +347,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.equal((await mounted.cluster.cli("fs", "load", path)).exit, 0);
     atMost((await callCount()) - before, COUNT / 20);
     atMost((await store.takeCounts()).requests, 1.02 * COUNT);
-    assert.equal((await epoch(path)).requests, 0);
+    assertCached(await epoch(path));
   });
 
   test("an open sees each change of a leased directory", async () => {
