@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { open, readdir, readFile, statfs, utimes, writeFile } from "node:fs/promises";
+import { constants } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
@@ -265,6 +266,39 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     for (let name = 1; name < 10; name++) await read(name);
     assert.equal(await callCount(), before);
     atMost((await store.takeCounts()).requests, 2 * 9 + 1); // one slow request may be hedged
+  });
+
+  test("eight footers have the next eight prefetched, of which no version is mixed", async () => {
+    // Each footer lies in two blocks.
+    const content = randomBytes(64 * MiB + 4096);
+    const path = (await data.copies(content, 20, (n) => String(10 + n)))();
+    await readdir(mounted.at(path));
+    const footerAt = content.length - 16_384;
+    const read = async (name: number, ...positions: number[]) => {
+      await using file = await open(mounted.at(`${path}/${name}`));
+      const parts: Buffer[] = [];
+      for (const position of positions) parts.push((await file.read({ position })).buffer);
+      return parts;
+    };
+    const footerReads = async (...names: number[]) => {
+      await store.takeCounts();
+      for (const name of names)
+        assert.deepEqual(await read(name, footerAt), [content.subarray(footerAt)]);
+      return (await store.takeCounts()).reads;
+    };
+    await footerReads(10, 11, 12, 13, 14, 15);
+    atMost(await footerReads(16), 2 + 1); // one slow request may be hedged
+    atMost(await footerReads(17), 2 + 8 * 2 + 1);
+    assert.equal(await footerReads(18, 19, 20, 21, 22), 0);
+    const changed = randomBytes(content.length);
+    await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/23`, changed);
+    // The first attempt fails, unless a sync has found the change.
+    const attempt = () => read(23, footerAt, 0);
+    const parts = await attempt().catch((error: { errno: number }) => {
+      assert.equal(error.errno, -constants.errno.ESTALE);
+      return attempt();
+    });
+    assert.deepEqual(parts, [changed.subarray(footerAt), changed.subarray(0, 16_384)]);
   });
 
   test("an unaligned column opens no stream, and a long read after a seek gets long ranges", async () => {

@@ -110,7 +110,7 @@ export const WorkerKeys = {
   }),
   prefetchesFiles: keySpec("rockpool.worker.fetch.prefetch.files", BOOLEAN, "true", {
     scope: "WORKER",
-    doc: "Prefetch other small files of a directory when a mount reads many of them",
+    doc: "Prefetch other small files or footers of a directory when a mount reads many of them",
   }),
   fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
     scope: "WORKER",

@@ -141,7 +141,7 @@ export function ufsOptions(
  * Saves the worker a call to the leader. Only the leader knows where edited or linked bytes are.
  * Later reads go without it: the leader may have seen a change that has left the ETag alone.
  */
-function storedVersionOf(file: FileStatus, blockId: bigint): StoredVersion | undefined {
+export function storedVersionOf(file: FileStatus, blockId: bigint): StoredVersion | undefined {
   const { ufsFingerprint: fingerprint, lengthBytes, blockSizeBytes: blockBytes } = file;
   const isOriginal = file.revision === 0 && fileIdOfBlock(blockId as BlockId) === file.id;
   if (!file.isPersisted || !isOriginal || fingerprint === "") return undefined;

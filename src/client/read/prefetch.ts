@@ -1,5 +1,5 @@
 /**
- * Asks workers for the small files that a job is predicted to read next.
+ * Asks workers for the small files and footers that a job is predicted to read next.
  * @module
  */
 import { byOwnership } from "../../base/common/placement.ts";
@@ -10,7 +10,7 @@ import {
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { WorkerView } from "../workers/block_policy.ts";
-import { ufsOptions } from "./block_read.ts";
+import { storedVersionOf, ufsOptions } from "./block_read.ts";
 import { type Hint, isColdAndSmall } from "./read_patterns.ts";
 
 const CALL_MS = 5000;
@@ -29,18 +29,35 @@ export function byOwner(blocks: readonly PrefetchedBlockInit[], workers: readonl
   return [...batches];
 }
 
+/** The blocks of a file that a hint is about. */
+function hintedBlocks(
+  file: FileStatus,
+  { footerBytes }: Hint,
+  user: string,
+): PrefetchedBlockInit[] {
+  const { lengthBytes, blockSizeBytes } = file;
+  if (footerBytes === undefined && !isColdAndSmall(file)) return [];
+  return file.blocks.flatMap(({ id }, index) => {
+    const offsetBytes = index * blockSizeBytes;
+    const blockLengthBytes = Math.min(blockSizeBytes, lengthBytes - offsetBytes);
+    const startBytes = Math.max(0, lengthBytes - (footerBytes ?? lengthBytes) - offsetBytes);
+    if (startBytes >= blockLengthBytes) return [];
+    const ufs = ufsOptions(file, { id, blockLengthBytes }, "CACHE", user);
+    if (ufs === undefined) return [];
+    if (footerBytes === undefined) return { blockId: id, ufs };
+    return { blockId: id, ufs: { ...ufs, version: storedVersionOf(file, id) }, startBytes };
+  });
+}
+
 /** Names files to their workers, but for those that their paths keep out of the cache. */
-export async function prefetch(context: ClientContext, { files, isLikely }: Hint): Promise<void> {
-  const wanted: FileStatus[] = [];
-  for (const file of files.filter(isColdAndSmall))
-    if ((await context.readTypeAt(file.path, null)) !== "NO_CACHE") wanted.push(file);
-  const all = wanted.flatMap((file) =>
-    file.blocks.flatMap(({ id }) => {
-      const range = { id, blockLengthBytes: file.lengthBytes };
-      const ufs = ufsOptions(file, range, "CACHE", context.user);
-      return ufs === undefined ? [] : { blockId: id, ufs };
-    }),
-  );
+export async function prefetch(context: ClientContext, hint: Hint): Promise<void> {
+  const { files, isLikely } = hint;
+  const all: PrefetchedBlockInit[] = [];
+  for (const file of files) {
+    const blocks = hintedBlocks(file, hint, context.user);
+    if (blocks.length > 0 && (await context.readTypeAt(file.path, null)) !== "NO_CACHE")
+      all.push(...blocks);
+  }
   const calls = byOwner(all, await context.workers.owners(null)).map(([{ address }, blocks]) =>
     context.workerPort.unary(
       address,

@@ -76,6 +76,46 @@ test("no sample fetches more than twice its bytes, whatever its share and order"
 
 const MiB = 1024 * 1024;
 const LARGE = 8 * MiB;
+
+/** Every third file is small. @returns the positions of the prefetched ones */
+function readFooters(order: readonly number[]): number[] {
+  const files = positions(300).map((at) => ({
+    isPersisted: true,
+    isLeased: true,
+    lengthBytes: at % 3 === 0 ? 1000 : (1 + at) * LARGE,
+    blocks: [{ locations: [] }],
+  })) as unknown as FileStatus[];
+  const plan = new PrefetchPlan(files, "footers");
+  return order.flatMap((at) => plan.noteRead(at).files).map((file) => files.indexOf(file));
+}
+
+test("footers are prefetched only of large files, and at most one is wasted for each read", async () => {
+  const isBounded = (order: number[]) => {
+    const prefetched = readFooters(order);
+    const wasted = prefetched.filter((at) => !order.includes(at));
+    return prefetched.every((at) => at % 3 > 0) && wasted.length <= order.length;
+  };
+  await fc.assert(fc.property(fc.shuffledSubarray(positions(300)), isBounded));
+});
+
+test("a few footers prefetch nothing, and a scan of a table all the others", () => {
+  const large = positions(300).filter((at) => at % 3 > 0);
+  assert.deepEqual(readFooters(large.slice(0, 7)), []);
+  assert.deepEqual(readFooters(large), large.slice(8));
+});
+
+test("only a first read near the end counts as that of a footer", () => {
+  const footersOf = (...starts: number[]) => {
+    const patterns = new LargeFilePatterns();
+    const file = { path: "/d/file", lengthBytes: LARGE, blockSizeBytes: 64 * MiB };
+    patterns.noteOpen(file, file);
+    return starts.map((startBytes) => patterns.noteRead(file, startBytes, 4096));
+  };
+  assert.deepEqual(footersOf(LARGE - 100, LARGE - 9000), [100, null]);
+  assert.deepEqual(footersOf(0, LARGE - 100), [null, null]);
+  assert.deepEqual(footersOf(LARGE - MiB), [null]);
+});
+
 type Reads = readonly (readonly [startBytes: number, lengthBytes: number])[];
 const WHOLE: Reads = positions(8).map((at) => [at * MiB, MiB]);
 const HEADER: Reads = [[0, 16_384]];

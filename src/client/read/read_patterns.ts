@@ -6,6 +6,7 @@
  * - Each large file that is read earns one prediction that another is read in the same way.
  * - Each byte that is read of a small file earns the prefetch of one byte of other files. So a
  *   sample fetches at most twice its bytes, and under a third of a shuffled epoch's reads wait.
+ * - By the same rule, each footer that is read of a large file earns the prefetch of another one.
  * @module
  */
 import { LONG_RUN_BYTES, SMALL_FILE_BYTES } from "../../base/common/limits.ts";
@@ -43,22 +44,35 @@ export function isLargeAndCold({ isPersisted, lengthBytes, blocks }: FileStatus)
 type Files = { readonly length: number; at(position: number): FileStatus | undefined };
 
 /** Likely files are worth a place in the queue of a busy worker. */
-export type Hint = { readonly files: readonly FileStatus[]; readonly isLikely: boolean };
+export type Hint = {
+  readonly files: readonly FileStatus[];
+  readonly isLikely: boolean;
+  /** Only so many of the last bytes of large files. Without it, small files as a whole. */
+  readonly footerBytes?: number;
+};
 
 export const NO_HINT: Hint = { files: [], isLikely: false };
 
-/** Chooses the small files to prefetch, in one page of a directory. */
+/** What the read of a file earns, and its prefetch costs; null for a file of another kind. */
+const COSTS = {
+  smallFiles: (file: FileStatus) => (isColdAndSmall(file) ? file.lengthBytes : null),
+  footers: (file: FileStatus) => (isLargeAndCold(file) ? 1 : null),
+};
+
+/** Chooses the small files or the footers to prefetch, in one page of a directory. */
 export class PrefetchPlan {
   readonly #files: Files;
+  readonly #costOf: (file: FileStatus) => number | null;
   readonly #states: Uint8Array;
-  #creditBytes = 0;
+  #credit = 0;
   #readCount = 0;
   /** Files that are prefetched and not read yet. */
   #leadCount = 0;
-  #batch = { bytes: 0, hitBytes: 0, hitCount: 0 };
+  #batch = { cost: 0, hitCost: 0, hitCount: 0 };
 
-  constructor(files: Files) {
+  constructor(files: Files, kind: keyof typeof COSTS = "smallFiles") {
     this.#files = files;
+    this.#costOf = COSTS[kind];
     this.#states = new Uint8Array(files.length).fill(STATE.untouched);
   }
 
@@ -67,33 +81,35 @@ export class PrefetchPlan {
     const state = this.#states[position] ?? STATE.done;
     if (state === STATE.done) return NO_HINT;
     this.#states[position] = STATE.done;
-    const file = this.#candidateAt(position);
-    if (file === null) return NO_HINT;
-    this.#batch.bytes += file.lengthBytes;
+    const candidate = this.#candidateAt(position);
+    if (candidate === null) return NO_HINT;
+    this.#batch.cost += candidate.cost;
     if (state === STATE.prefetched) {
       this.#batch.hitCount += 1;
-      this.#batch.hitBytes += file.lengthBytes;
+      this.#batch.hitCost += candidate.cost;
     }
     return ++this.#readCount % BATCH_READS === 0 ? this.#endBatch(position) : NO_HINT;
   }
 
   #endBatch(position: number): Hint {
-    const { bytes, hitBytes, hitCount } = this.#batch;
-    this.#batch = { bytes: 0, hitBytes: 0, hitCount: 0 };
+    const { cost, hitCost, hitCount } = this.#batch;
+    this.#batch = { cost: 0, hitCost: 0, hitCount: 0 };
     this.#leadCount -= hitCount;
     const isEpoch = this.#readCount > SAMPLE.share * this.#files.length + SAMPLE.extraCount;
     const isInOrder = hitCount >= IN_ORDER_HITS;
     // A prefetched file that is read was no waste, so its credit can be spent again.
     const needsLead = isEpoch || (isInOrder && this.#leadCount < IN_ORDER_LEAD);
-    this.#creditBytes += bytes + (needsLead ? hitBytes : 0);
+    this.#credit += cost + (needsLead ? hitCost : 0);
     const files = this.#spendAfter(position, (needsLead ? 2 : 1) * BATCH_READS);
     this.#leadCount += files.length;
     return { files, isLikely: isEpoch || isInOrder };
   }
 
-  #candidateAt(position: number): FileStatus | null {
+  #candidateAt(position: number): { readonly file: FileStatus; readonly cost: number } | null {
     const file = this.#files.at(position);
-    return file?.isLeased === true && isColdAndSmall(file) ? file : null;
+    if (file?.isLeased !== true) return null;
+    const cost = this.#costOf(file);
+    return cost === null ? null : { file, cost };
   }
 
   #spendAfter(read: number, triesMax: number): FileStatus[] {
@@ -102,13 +118,13 @@ export class PrefetchPlan {
     for (let step = 1, tries = 0; step < length && tries < triesMax; step++) {
       const position = (read + step) % length;
       if (this.#states[position] !== STATE.untouched) continue;
-      const file = this.#candidateAt(position);
-      if (file === null) this.#states[position] = STATE.done;
+      const candidate = this.#candidateAt(position);
+      if (candidate === null) this.#states[position] = STATE.done;
       else tries += 1;
-      if (file === null || file.lengthBytes > this.#creditBytes) continue;
+      if (candidate === null || candidate.cost > this.#credit) continue;
       this.#states[position] = STATE.prefetched;
-      this.#creditBytes -= file.lengthBytes;
-      batch.push(file);
+      this.#credit -= candidate.cost;
+      batch.push(candidate.file);
     }
     return batch;
   }
@@ -144,13 +160,20 @@ function isSample({ first, readBytes, lengthBytes }: Example): boolean {
   return first !== null && first.startBytes > 0 && readBytes <= SAMPLE.share * lengthBytes;
 }
 
+/** Null unless the first read was of a footer. */
+function footerBytesOf({ first, lengthBytes }: Example): number | null {
+  const restBytes = lengthBytes - (first?.startBytes ?? 0);
+  return restBytes <= PART_BYTES_MAX ? restBytes : null;
+}
+
 function predictedBy(example: Example, file: LargeFile): Prediction | null {
   const { first, lengthBytes, readBytes } = example;
   if (first === null) return null;
-  const restBytes = lengthBytes - first.startBytes;
-  const footer = { startBytes: file.lengthBytes - restBytes, lengthBytes: restBytes };
-  if (restBytes <= PART_BYTES_MAX)
+  const footerBytes = footerBytesOf(example);
+  if (footerBytes !== null) {
+    const footer = { startBytes: file.lengthBytes - footerBytes, lengthBytes: footerBytes };
     return { kind: "part", ...footer, isSample: example.isFinished && isSample(example) };
+  }
   if (first.startBytes > 0) return null;
   // A worker begins with the whole first block.
   const isPaidFor = Math.min(file.lengthBytes, file.blockSizeBytes) <= 2 * readBytes;
@@ -184,16 +207,17 @@ export class LargeFilePatterns {
     return this.#examples.findLastIndex((one) => one.directory === directory);
   }
 
-  noteRead(key: object, startBytes: number, wantedBytes: number): void {
+  /** @returns the length of the footer, if this is a file's first read and begins one; else null */
+  noteRead(key: object, startBytes: number, wantedBytes: number): number | null {
     const example = this.#open.get(key);
-    if (example === undefined || startBytes >= example.lengthBytes) return;
+    if (example === undefined || startBytes >= example.lengthBytes) return null;
     const lengthBytes = Math.min(wantedBytes, example.lengthBytes - startBytes);
+    const isFirst = example.first === null;
     example.readBytes += lengthBytes;
-    if (example.first === null) {
-      example.first = { startBytes, lengthBytes };
-      if (this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
-    }
+    example.first ??= { startBytes, lengthBytes };
+    if (isFirst && this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
     if (example.readBytes >= example.lengthBytes) this.noteEnd(key);
+    return isFirst ? footerBytesOf(example) : null;
   }
 
   noteEnd(key: object): void {

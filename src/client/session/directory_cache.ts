@@ -239,6 +239,23 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
     return page?.plan.noteRead(page.positionOf(name)) ?? NO_HINT;
   }
 
+  /**
+   * The same for a footer. Such directories are short, so reads count that precede their lease.
+   * @returns only current statuses, since workers trust their versions
+   */
+  async noteFooterRead(user: User, path: Path, name: string): Promise<Hint> {
+    const directory = this.#directories.get(keyOf(user, path));
+    if (directory?.lease === null) await directory.fetching;
+    const lease = directory?.lease;
+    const page = lease?.pageOf(name);
+    if (!directory || !lease || !page) return NO_HINT;
+    const hint = page.footerPlan.noteRead(page.positionOf(name));
+    const files: FileStatus[] = [];
+    for (const file of hint.files)
+      if (await this.#isCurrent(directory, lease, page, file.name)) files.push(file);
+    return { ...hint, files };
+  }
+
   #directoryAt(user: User, path: Path): Directory | null {
     const key = keyOf(user, path);
     const known = this.#directories.get(key);

@@ -88,6 +88,7 @@ export class LeasedPage {
   /** Until then, a walk may list it although it is not `isListed`. */
   readonly aheadUntilMs: number;
   readonly plan: PrefetchPlan;
+  #footerPlan: PrefetchPlan | null = null;
   #rows: Buffer;
   readonly #offsets: Uint32Array;
   readonly #templates = new Map<number, FileStatus>();
@@ -130,6 +131,11 @@ export class LeasedPage {
 
   get length(): number {
     return this.names.length;
+  }
+
+  get footerPlan(): PrefetchPlan {
+    this.#footerPlan ??= new PrefetchPlan(this, "footers");
+    return this.#footerPlan;
   }
 
   get memoryBytes(): number {

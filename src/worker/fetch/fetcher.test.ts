@@ -347,6 +347,22 @@ async function hintWhileBusy({ read, store, fixture, requestOf }: Parts, isLikel
   };
 }
 
+test("a hint fetches the pages of a footer, but no long or impossible range", () =>
+  withStore(async ({ read, store, fixture, requestOf }) => {
+    const footerAt = BLOCK_BYTES - 2000;
+    const blocks = [undefined, -1, MiB, BLOCK_BYTES, footerAt].map((startBytes, at) => {
+      const { blockId, openUfsBlockOptions: ufs } = requestOf({ file: at + 1 });
+      return { blockId, ufs, startBytes };
+    });
+    const { Prefetch } = BlockPrefetch.methods;
+    const { loadedIds } = await fixture.channel.unary(Prefetch, { blocks, isLoad: true });
+    assert.deepEqual(loadedIds, []);
+    await fixture.channel.unary(Prefetch, { blocks });
+    await until(() => (usedBytes(fixture) ?? 0) > 0);
+    await read({ file: 5, offset: footerAt });
+    assert.deepEqual(store.ranges, [{ start: 4 * MiB - PAGE_BYTES, end: BLOCK_BYTES }]);
+  }));
+
 test("a busy worker skips guesses", () =>
   withStore(async (parts) => {
     const fetchedCount = await hintWhileBusy(parts, false);

@@ -87,7 +87,7 @@ export class Fetcher {
   constructor(deps: FetcherDeps) {
     this.#deps = deps;
     this.#extents = new Extents({ ...deps, cache: (...fetched) => this.#cache(...fetched) });
-    const start = (block: ColdBlock) => this.#startWhole(block);
+    const start = (block: ColdBlock, startBytes: number) => this.#startRest(block, startBytes);
     this.#hints = new Hints({ ...deps, extents: this.#extents, start });
     this.#peerRangeBytesMax = Math.min(PEER_RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
     this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, this.#peerRangeBytesMax);
@@ -202,14 +202,18 @@ export class Fetcher {
     await Promise.all(arrived.map(({ settled }) => settled));
   }
 
-  /** Fetches a small block that a client expects to read; see `Hints`. */
-  prefetch(block: ColdBlock, isLikely: boolean): void {
-    this.#hints.add(block, isLikely);
+  /** Fetches the short rest of a block, which a client expects to read; see `Hints`. */
+  prefetch(block: ColdBlock, startBytes: number, isLikely: boolean): void {
+    this.#hints.add(block, startBytes, isLikely);
   }
 
-  #startWhole(block: ColdBlock): Extent | null {
+  #startRest(block: ColdBlock, startBytes: number): Extent | null {
     if (this.#isBegun(block)) return null;
-    return this.#extents.start(block, this.#gapAt(block, 0, block.lengthBytes), "readAhead");
+    return this.#extents.start(
+      block,
+      this.#gapAt(block, startBytes, block.lengthBytes),
+      "readAhead",
+    );
   }
 
   /** Fetches the missing pages of a block. @throws RockpoolError of the store or the cache */

@@ -22,7 +22,7 @@ function fixture() {
     },
   });
   const add = (id: bigint, mountId = 1n) =>
-    hints.add({ id, lengthBytes: 1, isCached: true, place: { mountId } } as ColdBlock, true);
+    hints.add({ id, lengthBytes: 1, isCached: true, place: { mountId } } as ColdBlock, 0, true);
   return { cache, started, add };
 }
 

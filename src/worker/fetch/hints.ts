@@ -1,6 +1,6 @@
 /**
- * Fetches the small blocks that clients expect to read. They are on probation, and displace no
- * block that was fetched or read since their job began.
+ * Fetches the small blocks and footers that clients expect to read. They are on probation, and
+ * displace no block that was fetched or read since their job began.
  *
  * A guess is skipped when the budget for read-ahead is in use. A likely block waits for its turn,
  * in a queue for each mount, since a store may hang.
@@ -25,8 +25,8 @@ type Deps = Pick<World, "clock"> & {
   readonly limits: FetchLimits;
   readonly store: Pick<BlockStore, "wouldDisplace">;
   readonly extents: Pick<Extents, "admits">;
-  /** Begins to fetch a whole block; null if any of it is cached or on its way. */
-  readonly start: (block: ColdBlock) => Extent | null;
+  /** Begins to fetch the rest of a block; null if any of the block is cached or on its way. */
+  readonly start: (block: ColdBlock, startBytes: number) => Extent | null;
 };
 
 export class Hints {
@@ -39,19 +39,22 @@ export class Hints {
     this.#slots = new Semaphores(Math.ceil(CONCURRENCY_SHARE * deps.limits.concurrency));
   }
 
-  add(block: ColdBlock, isLikely: boolean): void {
-    const { lengthBytes, isCached, place } = block;
-    if (!isCached || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
+  add(block: ColdBlock, startBytes: number, isLikely: boolean): void {
+    const { isCached, place } = block;
+    const lengthBytes = block.lengthBytes - startBytes;
+    if (!isCached || startBytes < 0 || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
     const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs - this.#job.lastMs > JOB_PAUSE_MS) this.#job.firstMs = nowMs;
     this.#job.lastMs = nowMs;
     if (isLikely && this.#slots.waitingCount(place.mountId) < QUEUED_MAX)
-      void this.#slots.run(place.mountId, async () => this.#start(block)?.settled);
-    else if (this.#deps.extents.admits(block, lengthBytes, "readAhead")) this.#start(block);
+      void this.#slots.run(place.mountId, async () => this.#start(block, startBytes)?.settled);
+    else if (this.#deps.extents.admits(block, lengthBytes, "readAhead"))
+      this.#start(block, startBytes);
   }
 
-  #start(block: ColdBlock): Extent | null {
+  #start(block: ColdBlock, startBytes: number): Extent | null {
     const { store, start } = this.#deps;
-    return store.wouldDisplace(block.lengthBytes, this.#job.firstMs) ? null : start(block);
+    const displaces = store.wouldDisplace(block.lengthBytes - startBytes, this.#job.firstMs);
+    return displaces ? null : start(block, startBytes);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * BlockPrefetch: fetches small files in batches, as a hint or as a load.
+ * BlockPrefetch: fetches small files and footers in batches, as a hint or as a load.
  * @module
  */
 
@@ -36,10 +36,12 @@ export function prefetchTable(deps: PrefetchDeps): ServiceTable {
     const { blocks, isLoad, isLikely = false } = request;
     if (isLoad === true) return { loadedIds: await load(blocks, context, deps) };
     for (const named of deps.takesHints ? blocks : []) {
+      const { startBytes = 0 } = named;
       const block = await allowed(named, context, deps);
       const routed = block && (await deps.router.route(block, HINT));
       // By now another worker may own it.
-      if (routed !== null && routed.relay === undefined) deps.fetcher.prefetch(routed, isLikely);
+      if (routed !== null && routed.relay === undefined)
+        deps.fetcher.prefetch(routed, startBytes, isLikely);
     }
     return {};
   });
@@ -49,8 +51,7 @@ export function prefetchTable(deps: PrefetchDeps): ServiceTable {
 async function allowed(named: PrefetchedBlock, context: CallContext, { access }: PrefetchDeps) {
   const id = requiredBlockId(named.blockId);
   const ufs = await access.read(context, id, named.ufs);
-  const block = isInUfs(ufs) ? coldBlockOf(id, ufs, 0) : null;
-  return block !== null && block.lengthBytes <= SMALL_FILE_BYTES ? block : null;
+  return isInUfs(ufs) ? coldBlockOf(id, ufs, 0) : null;
 }
 
 async function load(blocks: readonly PrefetchedBlock[], context: CallContext, deps: PrefetchDeps) {
@@ -62,7 +63,8 @@ async function load(blocks: readonly PrefetchedBlock[], context: CallContext, de
     );
   const loadOne = async (named: PrefetchedBlock) => {
     const block = await allowed(named, context, deps);
-    if (block !== null) await deps.fetcher.load(block);
+    if (block === null || block.lengthBytes > SMALL_FILE_BYTES) return null;
+    await deps.fetcher.load(block);
     return block;
   };
   const outcomes = await Promise.all(blocks.map((named) => loadOne(named).catch(ignoring())));

@@ -4,7 +4,7 @@
  */
 
 import { constants } from "node:fs";
-import { isRockpoolError } from "../../../base/common/errors.ts";
+import { ignoring, isRockpoolError } from "../../../base/common/errors.ts";
 import { invariant } from "../../../base/common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../../base/common/limits.ts";
 import { isWithin } from "../../../base/common/path.ts";
@@ -404,8 +404,15 @@ export class OpenFiles {
     if (hasLostWrites(handle)) reportFailure(handle);
     file.node.kernelLength.allow(file.lengthBytes);
     file.node.hasPages ||= isPaged === true;
-    this.#patterns.noteRead(file, offsetBytes, lengthBytes);
+    const footerBytes = this.#patterns.noteRead(file, offsetBytes, lengthBytes);
+    if (footerBytes !== null) this.#prefetchFooters(handle, footerBytes);
     return file.read(handle, offsetBytes, lengthBytes, isPaged);
+  }
+
+  #prefetchFooters({ file, identity, client }: Handle, footerBytes: number): void {
+    void this.#view
+      .noteFooterRead(identity, file.node)
+      .then((hint) => client.files.prefetch({ ...hint, footerBytes }), ignoring());
   }
 
   /** Copies the data before it returns its promise. */

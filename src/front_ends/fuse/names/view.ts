@@ -282,6 +282,11 @@ export class View {
     return parent === null ? NO_HINT : this.#leases.noteRead(identity, parent.path, name);
   }
 
+  /** A file's footer is read. @returns the files whose footers to prefetch */
+  async noteFooterRead(identity: Identity, { parent, name }: Node): Promise<Hint> {
+    return parent === null ? NO_HINT : this.#leases.noteFooterRead(identity, parent.path, name);
+  }
+
   #noteAlias(node: Node): void {
     node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
   }
