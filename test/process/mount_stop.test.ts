@@ -182,14 +182,7 @@ describe("a mount whose cluster is away", { skip: reasonNotToMount() }, () => {
     cluster.kill("master", 1, "SIGKILL");
     process.kill(pids[0], "SIGTERM");
     await cluster.until("the process has ended", () => !existsSync(`/proc/${pids[0]}`));
-    // Any program that visits all mounts of this host, such as df, keeps this one busy for a time.
-    let unmounted = await mounted.unmount(1);
-    await cluster.until("no program uses it", async () => {
-      if (!unmounted.stderr.includes("Programs use")) return true;
-      unmounted = await mounted.unmount(1);
-      return false;
-    });
-    assert.equal(unmounted.exit, 0, unmounted.stderr);
+    assert.equal((await mounted.unmount(1)).exit, 0);
     assert.deepEqual([mountAt(at("", 0)), mountAt(at("", 1))], [null, null]);
     assert.doesNotMatch(mounted.log(), /requestFailed|stopTookTooLong/);
   });

@@ -40,6 +40,15 @@ export function useMount(
     const result = await cli("mount", ...options, ...more, "/", folder);
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
+  /** A program that visits all mounts of this host, as df does, keeps one busy for a time. */
+  const unmount = async (host: number, ...flags: readonly string[]) => {
+    let result!: Awaited<ReturnType<typeof cli>>;
+    await cluster.until("no program uses the mount", async () => {
+      result = await cli("unmount", ...flags, folderOf(host));
+      return !result.stderr.includes("Programs use");
+    });
+    return result;
+  };
   before(async () => {
     cluster = await LocalCluster.start({ masters, workers: 1, workerBytes, definitions });
     files = await FileSystem.connect({ masters: cluster.masters });
@@ -70,10 +79,9 @@ export function useMount(
     at: (path: string, host = 0) => join(folderOf(host), path),
     cli,
     mount: (host: number, ...more: readonly string[]) => mount(folderOf(host), ...more),
-    unmount: (host: number, ...flags: readonly string[]) =>
-      cli("unmount", ...flags, folderOf(host)),
+    unmount,
     async mountAgain(host: number): Promise<void> {
-      assert.equal((await cli("unmount", folderOf(host))).exit, 0);
+      assert.equal((await unmount(host)).exit, 0);
       await mount(folderOf(host));
     },
     /** The process that serves a mount. `fuse stat` would probe the mounts of other tests too. */

@@ -287,8 +287,14 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
       return (await store.takeCounts()).reads;
     };
     await footerReads(10, 11, 12, 13, 14, 15);
-    atMost(await footerReads(16), 2 + 1); // one slow request may be hedged
-    atMost(await footerReads(17), 2 + 8 * 2 + 1);
+    // Each slow request may be hedged.
+    atMost(await footerReads(16), 2 * 2);
+    let reads = await footerReads(17);
+    await mounted.cluster.until("the footers are fetched", async () => {
+      reads += (await store.takeCounts()).reads;
+      return reads >= 9 * 2;
+    });
+    atMost(reads, 2 * 9 * 2);
     assert.equal(await footerReads(18, 19, 20, 21, 22), 0);
     const changed = randomBytes(content.length);
     await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/23`, changed);
