@@ -573,7 +573,7 @@ export class FileSystem {
     return new BucketHeaders(this.#context);
   }
 
-  /** Hints that small files or footers will be read soon. Busy workers skip them, unless `isLikely`. */
+  /** Hints that small files or footers will be read soon. Busy workers skip mere guesses. */
   prefetch(given: readonly FileStatus[] | Hint): void {
     const hint = "files" in given ? given : { files: given, isLikely: false };
     if (hint.files.length > 0) this.#context.inBackground(prefetch(this.#context, hint));
