@@ -214,7 +214,8 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
 
   test("a program writes a file anew that others have changed in the under store before", async () => {
     for (const top of ["/later", "/through"]) {
-      const path = `${top}/changed in the store`;
+      // The mount may lease a directory that other tests use, and its files then count as read.
+      const path = `${top}/unread/changed in the store`;
       await files.writeFile(path, "old", { writeType: "THROUGH" });
       await stat(at(path));
       await writeFile(join(cluster.dir, "underFSStorage", path), "theirs");
