@@ -53,7 +53,7 @@ export type Hint = {
 
 export const NO_HINT: Hint = { files: [], isLikely: false };
 
-/** What the read of a file earns, and its prefetch costs; null for a file of another kind. */
+/** The credit that a file's read earns and its prefetch spends; null for another kind of file. */
 const COSTS = {
   smallFiles: (file: FileStatus) => (isColdAndSmall(file) ? file.lengthBytes : null),
   footers: (file: FileStatus) => (isLargeAndCold(file) ? 1 : null),

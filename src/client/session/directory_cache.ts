@@ -240,7 +240,7 @@ export class DirectoryCache<User extends Keyed, Answer extends LeasedName = Leas
   }
 
   /**
-   * The same for a footer. Such directories are short, so reads count that precede their lease.
+   * The same for a footer. Waits for a requested lease, so that the first reads count too.
    * @returns only current statuses, since workers trust their versions
    */
   async noteFooterRead(user: User, path: Path, name: string): Promise<Hint> {
