@@ -156,6 +156,7 @@ export class BlockStore {
       openReader: (id) => this.#openEntry(id),
       remove: (id) => this.remove(id),
       unlist: (entry) => this.#unlist(entry),
+      trim: (directory) => this.#trim(directory),
       leave: (entry) => this.#leave(entry),
       commit: (reservation, lengthBytes) => this.#commit(reservation, lengthBytes),
     });

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { partialIdOf } from "../../base/common/ids.ts";
-import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { Latch } from "../../base/world/waiting.ts";
 import { Payload } from "../../data_plane/payload.ts";
+import { until } from "../worker_fixture.ts";
 import type { BlockStore } from "./block_store.ts";
-import { unlessOfDisk } from "./disk.ts";
+import { type Disk, nodeDisk, unlessOfDisk } from "./disk.ts";
 import { decodePageTable } from "./partial_files.ts";
 import {
   id,
@@ -85,5 +88,57 @@ test("pages from a peer are reported without waiting, since only reported blocks
     store.onChange((change) => changes.push(change));
     await cachePage(store, 0, { isExtra: true });
     assert.deepEqual(changes, [{ kind: "added", blockId: partialIdOf(id(1)) }]);
+    await store.close();
+  }));
+
+/** Notes the partial blocks whose data files are created. These calls wait for the latch. */
+function gatedDisk() {
+  const [real, gate, begun] = [nodeDisk(), new Latch(), [] as string[]];
+  const disk: Disk = {
+    ...real,
+    async open(path, mode) {
+      if (mode === "create" && path.includes("/partial/")) {
+        begun.push(basename(path));
+        await gate.wait();
+      }
+      return real.open(path, mode);
+    },
+  };
+  return { disk, gate, begun };
+}
+
+test("short first writes take turns, and a long one passes them", () =>
+  inFolder(async (folder) => {
+    const { disk, gate, begun } = gatedDisk();
+    const store = await open(folder, disk);
+    const blockBytes = 3 * CHUNK_BYTES;
+    const lengths = [PAGE_BYTES, CHUNK_BYTES, 2 * CHUNK_BYTES];
+    const writes = lengths.map((length, at) =>
+      store.cachePages({
+        ...{ blockId: id(at + 1), blockBytes, startBytes: 0, isLoad: false },
+        pieces: [Payload.of(pattern(length, at))],
+      }),
+    );
+    await until(() => begun.includes(`${partialIdOf(id(3))}`));
+    assert.deepEqual(begun, [`${partialIdOf(id(1))}`, `${partialIdOf(id(3))}`]);
+    gate.open();
+    await Promise.all(writes);
+    const cached = lengths.map((_, at) => store.partial.pagesOf(id(at + 1), blockBytes)?.bytes);
+    assert.deepEqual(cached, lengths);
+    await store.close();
+  }));
+
+test("first pages leave nothing if their block comes whole while they wait", () =>
+  inFolder(async (folder) => {
+    const { disk, gate, begun } = gatedDisk();
+    const store = await open(folder, disk);
+    const waiting = cachePage(store, 0);
+    await until(() => begun.length > 0);
+    const whole = { blockId: id(1), blockBytes: BLOCK.length, startBytes: 0, isLoad: false };
+    await store.cachePages({ ...whole, pieces: [Payload.of(BLOCK)] });
+    gate.open();
+    await waiting;
+    assert.deepEqual(listing(folder, "partial"), []);
+    assert.equal(store.usedBytes, BLOCK.length);
     await store.close();
   }));

@@ -9,7 +9,8 @@
 import { isRockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
-import { PAGE_BYTES } from "../../base/common/limits.ts";
+import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { Semaphores } from "../../base/world/concurrency.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockReader } from "./block_reader.ts";
@@ -44,6 +45,8 @@ export type PartialParts = {
   readonly openReader: (id: BlockId) => Promise<BlockReader | null>;
   readonly remove: (id: BlockId) => Promise<boolean>;
   readonly unlist: (entry: BlockEntry) => Promise<void>;
+  /** Deletes the spare files of a directory whose space is reserved. */
+  readonly trim: (directory: number) => Promise<void>;
   readonly leave: (entry: BlockEntry) => void;
   readonly commit: (reservation: Reservation, lengthBytes: number) => BlockEntry;
 };
@@ -53,6 +56,8 @@ export class PartialBlocks {
   readonly #pages = new WeakMap<BlockEntry, PageSet>();
   /** The end of the last write of each block. Its writes run one after the other. */
   readonly #writes = new Map<BlockId, Promise<unknown>>();
+  /** By directory, so that a slow disk delays no other. */
+  readonly #creations = new Semaphores<number>(1);
 
   constructor(parts: PartialParts) {
     this.#parts = parts;
@@ -106,11 +111,66 @@ export class PartialBlocks {
   }
 
   async #write(pages: Pages): Promise<boolean> {
+    const { tiers } = this.#parts;
+    const { blockId, blockBytes } = pages;
+    if (tiers.get(blockId) !== undefined) return false;
+    if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
+    const entry = tiers.get(partialIdOf(blockId));
+    if (entry !== undefined) return this.#extend(entry, pages);
+    await this.#create(pages);
+    if (tiers.get(blockId) !== undefined) await this.drop(blockId); // it has come whole meanwhile
+    return false;
+  }
+
+  async #create(pages: Pages): Promise<void> {
+    const { tiers, directories, reservations, open, commit, leave } = this.#parts;
+    const { blockId, blockBytes, startBytes, pieces, isLoad, isExtra = false } = pages;
+    const [id, lengthBytes] = [partialIdOf(blockId), lengthOfAll(pieces)];
+    invariant(lengthBytes < blockBytes, "the first pages do not complete a partial block");
+    const reservation = await reservations.open(id, {
+      reserveBytes: isLoad ? blockBytes : lengthBytes,
+      place: { expectedBytes: blockBytes },
+      isPinned: false,
+      isInUfs: true,
+      isOnProbation: true,
+      isExtra,
+    });
+    const created = await this.#createFiles(reservation, pages).catch(async (error: unknown) => {
+      await directories.at(reservation.directory).retire(id, 0, false).catch(unlessOfDisk);
+      reservations.cancel(reservation);
+      throw error;
+    });
+    // A sparse file would be of no use as a spare one.
+    const entry = commit({ ...reservation, isExposed: true, isOnProbation: !isLoad }, lengthBytes);
+    const cached = new PageSet(blockBytes);
+    cached.addSpan(startBytes, lengthBytes);
+    this.#pages.set(entry, cached);
+    open.adopt(entry, created.open, created.writer);
+    // Like each later write, it counts as a use.
+    tiers.use(entry);
+    leave(entry);
+  }
+
+  /**
+   * A reader has its bytes before they are cached. Short writes take turns, so that their many
+   * system calls do not delay its next request. Long ones need several cores for their copies.
+   */
+  async #createFiles(reservation: Reservation, { blockBytes, startBytes, pieces }: Pages) {
+    const { directories, reservations, trim } = this.#parts;
+    const { blockId, directory } = reservation;
+    const files = directories.at(directory).partial(blockId);
+    const lengthBytes = lengthOfAll(pieces);
+    const create = () => files.create(blockBytes, startBytes / PAGE_BYTES, pieces);
+    await trim(directory);
+    return reservations.fit(reservation, lengthBytes, () =>
+      lengthBytes > CHUNK_BYTES ? create() : this.#creations.run(directory, create),
+    );
+  }
+
+  async #extend(entry: BlockEntry, pages: Pages): Promise<boolean> {
     const { tiers, open, leave } = this.#parts;
-    if (tiers.get(pages.blockId) !== undefined) return false;
-    const entry = await this.#use(pages);
+    tiers.use(entry);
     try {
-      if (!entry.isListed) return false;
       if (pages.isLoad) [entry.isOnProbation, entry.isProven] = [false, true];
       if (pages.isExtra !== true) tiers.setExtra(entry, false);
       // Readers share this open file, so none looks for it by its name while it is renamed.
@@ -118,50 +178,12 @@ export class PartialBlocks {
       return await this.#fill(handle, block.checksums, pages).finally(() => open.release(handle));
     } catch (error) {
       const isIntact =
-        isRockpoolError(error, "RESOURCE_EXHAUSTED") && entry.lengthBytes % pages.blockBytes > 0;
+        isRockpoolError(error, "RESOURCE_EXHAUSTED") && entry.lengthBytes < pages.blockBytes;
       if (!isIntact) await this.drop(pages.blockId);
       throw error;
     } finally {
       leave(entry);
     }
-  }
-
-  /** Finds or creates the entry, and becomes a user of it. */
-  async #use(pages: Pages): Promise<BlockEntry> {
-    const { tiers } = this.#parts;
-    const { blockId, blockBytes } = pages;
-    if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
-    const known = tiers.get(partialIdOf(blockId));
-    if (known === undefined) return this.#create(pages);
-    tiers.use(known);
-    return known;
-  }
-
-  async #create({ blockId, blockBytes, pieces, isLoad, isExtra = false }: Pages) {
-    const { tiers, directories, reservations, open, commit } = this.#parts;
-    const id = partialIdOf(blockId);
-    const reservation = await reservations.open(id, {
-      reserveBytes: isLoad ? blockBytes : lengthOfAll(pieces),
-      place: { expectedBytes: blockBytes },
-      isPinned: false,
-      isInUfs: true,
-      isOnProbation: true,
-      isExtra,
-    });
-    const files = directories.at(reservation.directory);
-    const created = await reservations
-      .fit(reservation, 0, () => files.partial(id).create(blockBytes))
-      .catch(async (error: unknown) => {
-        await files.retire(id, 0, false).catch(unlessOfDisk);
-        reservations.cancel(reservation);
-        throw error;
-      });
-    // A sparse file would be of no use as a spare one.
-    const entry = commit({ ...reservation, isExposed: true }, 0);
-    this.#pages.set(entry, new PageSet(blockBytes));
-    open.adopt(entry, created.open, created.writer);
-    tiers.use(entry);
-    return entry;
   }
 
   async #fill(handle: OpenHandle, checksums: PageChecksums, { startBytes, pieces }: Pages) {
@@ -180,7 +202,7 @@ export class PartialBlocks {
         return handle.writer.write(firstPage, pieces);
       });
       checksums.crcs.set(crcs, firstPage);
-      for (const at of crcs.keys()) cached.add(firstPage + at);
+      cached.addSpan(startBytes, lengthBytes);
       growth.bytes -= cached.bytes - entry.lengthBytes;
       entry.lengthBytes = cached.bytes;
     } finally {

@@ -22,7 +22,6 @@ import { PAGE_BYTES } from "../../base/common/limits.ts";
 import { PAGE_ENTRY_BYTES, pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import type { Payload } from "../../data_plane/payload.ts";
-import type { OpenBlock } from "./block_reader.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { PageChecksumBuilder, type PageChecksums } from "./page_checksums.ts";
 
@@ -58,6 +57,12 @@ export class PageSet {
     this.#bytes += Math.min(PAGE_BYTES, this.blockBytes - page * PAGE_BYTES);
   }
 
+  /** Adds the pages of a span that begins with one. */
+  addSpan(startBytes: number, lengthBytes: number): void {
+    const endPage = pageCountOf(startBytes + lengthBytes);
+    for (let page = startBytes / PAGE_BYTES; page < endPage; page++) this.add(page);
+  }
+
   /** End of the cached or missing bytes from a position on, at most `limitBytes`. */
   endOf(kind: "cached" | "missing", positionBytes: number, limitBytes: number): number {
     let page = Math.floor(positionBytes / PAGE_BYTES);
@@ -67,6 +72,8 @@ export class PageSet {
 }
 
 export type PageTable = { readonly checksums: PageChecksums; readonly pages: PageSet };
+
+const positionOfEntry = (page: number) => HEADER_BYTES + PAGE_ENTRY_BYTES * page;
 
 function emptyTable(id: BlockId, blockBytes: number): Buffer {
   const table = Buffer.alloc(HEADER_BYTES + PAGE_ENTRY_BYTES * pageCountOf(blockBytes));
@@ -97,6 +104,21 @@ export function decodePageTable(bytes: Uint8Array): PageTable {
   return { pages, checksums: { blockId: table.readBigUInt64LE(8), lengthBytes, crcs } };
 }
 
+/** @returns their checksums */
+async function writePages(
+  id: BlockId,
+  to: DiskFile,
+  firstPage: number,
+  pieces: readonly Payload[],
+) {
+  const builder = new PageChecksumBuilder();
+  for (const piece of pieces) {
+    await to.write(piece.bytes, firstPage * PAGE_BYTES + builder.lengthBytes);
+    builder.append(piece);
+  }
+  return builder.finish(id).crcs;
+}
+
 export class PageWriter {
   readonly #id: BlockId;
   readonly #data: DiskFile;
@@ -113,14 +135,8 @@ export class PageWriter {
 
   /** Writes whole pages. @returns their checksums */
   async write(firstPage: number, pieces: readonly Payload[]): Promise<Uint32Array> {
-    const builder = new PageChecksumBuilder();
-    for (const piece of pieces) {
-      await this.#data.write(piece.bytes, firstPage * PAGE_BYTES + builder.lengthBytes);
-      builder.append(piece);
-    }
-    const { crcs } = builder.finish(this.#id);
-    const entries = dataPlane().kernel.encodePageTable(crcs);
-    await this.#table.write(entries, HEADER_BYTES + PAGE_ENTRY_BYTES * firstPage);
+    const crcs = await writePages(this.#id, this.#data, firstPage, pieces);
+    await this.#table.write(dataPlane().kernel.encodePageTable(crcs), positionOfEntry(firstPage));
     return crcs;
   }
 
@@ -142,21 +158,24 @@ export class PartialFiles {
     this.#disk = disk;
   }
 
-  /** Makes the files, and leaves them open for the first pages. */
-  async create(blockBytes: number): Promise<{ open: OpenBlock; writer: PageWriter }> {
-    const table = await this.#disk.open(this.#paths.table, "create");
-    let file: DiskFile | undefined;
+  /** Makes the files with the first pages, and leaves them open for further ones. */
+  async create(blockBytes: number, firstPage: number, pieces: readonly Payload[]) {
+    const file = await this.#disk.open(this.#paths.data, "create");
+    let table: DiskFile | undefined;
     try {
-      await table.write(emptyTable(this.#id, blockBytes), 0);
-      file = await this.#disk.open(this.#paths.data, "create");
-      await file.truncate(blockBytes);
+      const crcs = new Uint32Array(pageCountOf(blockBytes));
+      const written = await writePages(this.#id, file, firstPage, pieces);
+      crcs.set(written, firstPage);
+      const bytes = emptyTable(this.#id, blockBytes);
+      bytes.set(dataPlane().kernel.encodePageTable(written), positionOfEntry(firstPage));
+      table = await this.#disk.open(this.#paths.table, "create");
+      await table.write(bytes, 0);
+      const checksums = { blockId: this.#id, lengthBytes: blockBytes, crcs };
+      return { open: { file, checksums }, writer: new PageWriter(this.#id, file, table, false) };
     } catch (error) {
-      await Promise.allSettled([table.close(), file?.close()]);
+      await Promise.allSettled([file.close(), table?.close()]);
       throw error;
     }
-    const crcs = new Uint32Array(pageCountOf(blockBytes));
-    const checksums = { blockId: this.#id, lengthBytes: blockBytes, crcs };
-    return { open: { file, checksums }, writer: new PageWriter(this.#id, file, table, false) };
   }
 
   async openWriter(): Promise<PageWriter> {
