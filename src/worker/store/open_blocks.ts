@@ -11,7 +11,7 @@ import type { OpenBlock } from "./block_reader.ts";
 import type { PageWriter } from "./partial_files.ts";
 
 /** Blocks kept open without a reader, with up to three of the usual 1024 descriptors each. */
-const IDLE_MAX = 128;
+export const IDLE_MAX = 128;
 
 export type OpenHandle = {
   readonly entry: BlockEntry;
@@ -53,10 +53,11 @@ export class OpenBlocks {
   }
 
   /** Takes over the open files of a block that was just made. */
-  adopt(entry: BlockEntry, open: OpenBlock, writer: PageWriter): void {
+  adopt(entry: BlockEntry, open: OpenBlock, writer: PageWriter): Promise<void> {
     invariant(!this.#handles.has(entry.id), "a new block has no open file");
-    this.#handles.set(entry.id, { entry, opening: Promise.resolve(open), users: 0, writer });
-    this.#idleCount++;
+    const handle = { entry, opening: Promise.resolve(open), users: 1, writer };
+    this.#handles.set(entry.id, handle);
+    return this.release(handle);
   }
 
   async release(handle: OpenHandle): Promise<void> {

@@ -6,7 +6,7 @@
  * after any fault it is simply dropped. With its last page it is renamed to an ordinary block.
  * @module
  */
-import { isRockpoolError } from "../../base/common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
 import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
@@ -22,6 +22,9 @@ import type { PageChecksums } from "./page_checksums.ts";
 import { PageSet } from "./partial_files.ts";
 import type { Reservation, Reservations } from "./reservations.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
+
+/** Further ones run at once, since each holds memory that fetches need. */
+export const WAITING_CREATIONS_MAX = 32;
 
 /** Consecutive whole pages of a block. */
 export type Pages = {
@@ -117,12 +120,15 @@ export class PartialBlocks {
     if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
     const entry = tiers.get(partialIdOf(blockId));
     if (entry !== undefined) return this.#extend(entry, pages);
-    await this.#create(pages);
-    if (tiers.get(blockId) !== undefined) await this.drop(blockId); // it has come whole meanwhile
-    return false;
+    const { directory } = await this.#create(pages);
+    // Meanwhile the block may have come whole, or its directory may have failed.
+    const isLost = tiers.quotas.isClosed(directory);
+    if (isLost || tiers.get(blockId) !== undefined) await this.drop(blockId);
+    if (!isLost) return false;
+    throw new RockpoolError("RESOURCE_EXHAUSTED", `The directory of block ${blockId} has failed`);
   }
 
-  async #create(pages: Pages): Promise<void> {
+  async #create(pages: Pages): Promise<BlockEntry> {
     const { tiers, directories, reservations, open, commit, leave } = this.#parts;
     const { blockId, blockBytes, startBytes, pieces, isLoad, isExtra = false } = pages;
     const [id, lengthBytes] = [partialIdOf(blockId), lengthOfAll(pieces)];
@@ -145,15 +151,14 @@ export class PartialBlocks {
     const cached = new PageSet(blockBytes);
     cached.addSpan(startBytes, lengthBytes);
     this.#pages.set(entry, cached);
-    open.adopt(entry, created.open, created.writer);
-    // Like each later write, it counts as a use.
     tiers.use(entry);
-    leave(entry);
+    await open.adopt(entry, created.open, created.writer).finally(() => leave(entry));
+    return entry;
   }
 
   /**
-   * A reader has its bytes before they are cached. Short writes take turns, so that their many
-   * system calls do not delay its next request. Long ones need several cores for their copies.
+   * Most readers have their bytes before these are cached. Short writes take turns, so that their
+   * many system calls do not delay the next requests. Long ones need several cores for copying.
    */
   async #createFiles(reservation: Reservation, { blockBytes, startBytes, pieces }: Pages) {
     const { directories, reservations, trim } = this.#parts;
@@ -162,9 +167,12 @@ export class PartialBlocks {
     const lengthBytes = lengthOfAll(pieces);
     const create = () => files.create(blockBytes, startBytes / PAGE_BYTES, pieces);
     await trim(directory);
-    return reservations.fit(reservation, lengthBytes, () =>
-      lengthBytes > CHUNK_BYTES ? create() : this.#creations.run(directory, create),
-    );
+    return reservations.fit(reservation, lengthBytes, () => {
+      const isFull = this.#creations.waitingCount(directory) >= WAITING_CREATIONS_MAX;
+      return lengthBytes > CHUNK_BYTES || isFull
+        ? create()
+        : this.#creations.run(directory, create);
+    });
   }
 
   async #extend(entry: BlockEntry, pages: Pages): Promise<boolean> {

@@ -160,20 +160,21 @@ export class PartialFiles {
 
   /** Makes the files with the first pages, and leaves them open for further ones. */
   async create(blockBytes: number, firstPage: number, pieces: readonly Payload[]) {
-    const file = await this.#disk.open(this.#paths.data, "create");
-    let table: DiskFile | undefined;
+    // This empties any table that a former block of this id has left.
+    const table = await this.#disk.open(this.#paths.table, "create");
+    let file: DiskFile | undefined;
     try {
+      file = await this.#disk.open(this.#paths.data, "create");
       const crcs = new Uint32Array(pageCountOf(blockBytes));
       const written = await writePages(this.#id, file, firstPage, pieces);
       crcs.set(written, firstPage);
       const bytes = emptyTable(this.#id, blockBytes);
       bytes.set(dataPlane().kernel.encodePageTable(written), positionOfEntry(firstPage));
-      table = await this.#disk.open(this.#paths.table, "create");
       await table.write(bytes, 0);
       const checksums = { blockId: this.#id, lengthBytes: blockBytes, crcs };
       return { open: { file, checksums }, writer: new PageWriter(this.#id, file, table, false) };
     } catch (error) {
-      await Promise.allSettled([file.close(), table?.close()]);
+      await Promise.allSettled([table.close(), file?.close()]);
       throw error;
     }
   }
