@@ -76,7 +76,7 @@ export type PageTable = { readonly checksums: PageChecksums; readonly pages: Pag
 const positionOfEntry = (page: number) => HEADER_BYTES + PAGE_ENTRY_BYTES * page;
 
 function emptyTable(id: BlockId, blockBytes: number): Buffer {
-  const table = Buffer.alloc(HEADER_BYTES + PAGE_ENTRY_BYTES * pageCountOf(blockBytes));
+  const table = Buffer.alloc(positionOfEntry(pageCountOf(blockBytes)));
   table.write(MAGIC, "latin1");
   table.writeBigUInt64LE(id, 8);
   table.writeBigUInt64LE(BigInt(blockBytes), 16);
@@ -94,10 +94,7 @@ export function decodePageTable(bytes: Uint8Array): PageTable {
     throw new DecodeError("A page table does not match its own checksum");
   const lengthBytes = Number(table.readBigUInt64LE(16));
   const count = pageCountOf(lengthBytes);
-  if (
-    table.readUInt32LE(24) !== PAGE_BYTES ||
-    table.length !== HEADER_BYTES + PAGE_ENTRY_BYTES * count
-  )
+  if (table.readUInt32LE(24) !== PAGE_BYTES || table.length !== positionOfEntry(count))
     throw new DecodeError(`A page table has ${table.length} B for a block of ${lengthBytes} B`);
   const { crcs, bitmap } = dataPlane().kernel.decodePageTable(table.subarray(HEADER_BYTES));
   const pages = new PageSet(lengthBytes, bitmap);
