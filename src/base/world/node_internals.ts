@@ -103,13 +103,32 @@ export type Reads = {
   readonly onRead: (bytes: Buffer) => void;
 };
 
+const NEVER_DETACHED = new ArrayBuffer(0);
+
+/**
+ * Shared memory for a read. After each read, Node asks whether the `buffer` of the next one is
+ * detached, which throws for a SharedArrayBuffer. Such memory cannot be detached.
+ */
+class SharedView extends Uint8Array<ArrayBufferLike> {
+  readonly bytes: Buffer;
+
+  constructor(bytes: Buffer) {
+    super(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.bytes = bytes;
+  }
+}
+Object.defineProperty(SharedView.prototype, "buffer", { value: NEVER_DETACHED });
+
+const viewOf = (bytes: Buffer) =>
+  bytes.buffer instanceof SharedArrayBuffer ? new SharedView(bytes) : bytes;
+
 /** The option for a socket that has yet to connect, for which Node documents it. */
 export function onreadOf({ buffer, next, onRead }: Reads): OnReadOpts {
-  const callback = (count: number, into: Buffer) => {
-    onRead(into.subarray(0, count));
+  const callback = (count: number, view: Buffer | SharedView) => {
+    onRead((view instanceof SharedView ? view.bytes : view).subarray(0, count));
     return true;
   };
-  return { buffer: next ?? buffer, callback };
+  return { buffer: next === undefined ? buffer : () => viewOf(next()), callback };
 }
 
 /** Moves the handle of an open socket into a new one that has the option `onread`. */

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
+import { CHUNK_BYTES, LONG_CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { lengthOfAll, type Payload } from "../../data_plane/payload.ts";
 import { Routing } from "../../network/proto/gen/rockpool_internal.ts";
@@ -50,7 +50,8 @@ export async function readCached(
   deps: ReadDeps,
 ): Promise<Batch> {
   const { startBytes, endBytes } = firstBatchOf(span, range, BATCH_MESSAGES_MAX);
-  const payload = await reader.read(startBytes, endBytes - startBytes, range.isVerifiedByReader);
+  const lengthBytes = Math.min(endBytes - startBytes, dataPlane().pool.chunkBytes);
+  const payload = await reader.read(startBytes, lengthBytes, range.isVerifiedByReader);
   if (followed === null) return { pieces: [payload], origin: "cache" };
   return followedBatch([payload], startBytes, range, followed, deps);
 }
@@ -83,7 +84,9 @@ function followedBatch(
 /** A batch ends with a page, so that the next ones keep their stored checksums. */
 export function firstBatchOf(span: Span, range: BlockRange, messageCount = 1): Span {
   const { startBytes } = span;
-  const batchBytes = Math.min(dataPlane().pool.chunkBytes, batchBytesAt(startBytes, range));
+  // A reader in place gets no bytes, and opens the block's file for each message.
+  const chunkBytes = range.isInPlace ? LONG_CHUNK_BYTES : dataPlane().pool.chunkBytes;
+  const batchBytes = Math.min(chunkBytes, batchBytesAt(startBytes, range));
   const lengthBytes = Math.min(
     batchBytes - (startBytes % PAGE_BYTES),
     range.chunkBytes * messageCount,
