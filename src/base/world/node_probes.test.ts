@@ -9,10 +9,9 @@ import { connectPair } from "./socket_pair.ts";
 const isOff = process.env["ROCKPOOL_NODE_INTERNALS"] === "false";
 
 // A failure here is no fault for users. It says that a new Node makes them lose speed.
-test("this Node has all features, except perhaps reads into shared memory", async () => {
-  const { sharedReads, ...others } = await probeNode(NODE_FEATURES);
-  assert.equal(Object.keys(others).length, isOff ? 4 : 0, JSON.stringify(others));
-  assert.equal(nodeCan("sharedReads"), sharedReads === undefined);
+test("this Node has all features", async () => {
+  assert.deepEqual(Object.keys(await probeNode(NODE_FEATURES)), isOff ? NODE_FEATURES : []);
+  assert.deepEqual(NODE_FEATURES.filter(nodeCan), isOff ? [] : NODE_FEATURES);
 });
 
 test("an error around a read fails a probe's socket, and not the process", {
