@@ -85,7 +85,8 @@ const rows: readonly FuzzTarget[] = Object.entries(ROWS).map(([name, decode]) =>
 
 const pageTable: FuzzTarget = {
   name: "page-table",
-  seeds: () => [new Uint8Array(readFileSync("test/fixtures/worker/page_table_v1.bin"))],
+  seeds: () =>
+    [1, 2].map((n) => new Uint8Array(readFileSync(`test/fixtures/worker/page_table_v${n}.bin`))),
   run: (bytes) => `${Math.sign(decodePageTable(bytes).pages.bytes)} cached`,
   repair(bytes) {
     if (bytes.length < 32) return bytes;

@@ -3,6 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { open, readdir, readFile, statfs, utimes, writeFile } from "node:fs/promises";
 import { constants } from "node:os";
@@ -359,6 +360,24 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     atMost((await costOf([1, 2, 3, 4, 5, 6, 7, 8], whole)).requests, 9);
     await costOf([9], header);
     atMost((await costOf([10, 11, 12, 13, 14, 15], header)).bytes, 6 * 70_000);
+
+    // A later epoch over more data than the caches hold.
+    const evict = async (names: readonly number[]) => {
+      await mounted.files.free(path);
+      for (const name of names) {
+        const isGone = async () =>
+          (await mounted.files.getStatus(`${path}/${name}`)).blocks[0]?.locations.length === 0;
+        await mounted.cluster.until("its block is gone", isGone);
+        execFileSync("dd", [`if=${mounted.at(`${path}/${name}`)}`, "iflag=nocache", "count=0"], {
+          stdio: "ignore",
+        });
+      }
+    };
+    await evict([1, 2, 3, 4, 5, 6, 7, 8]);
+    await costOf([1], whole);
+    atMost((await costOf([2, 3, 4], whole)).requests, 4);
+    await costOf([5], header);
+    atMost((await costOf([6, 7, 8], header)).bytes, 3 * 70_000);
   });
 
   test("a long cold read on the worker's host takes the bytes from the cache's file", async () => {

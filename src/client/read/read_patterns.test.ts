@@ -152,6 +152,20 @@ test("a large file is predicted to be read as the one before it", () => {
   );
 });
 
+test("a file that is opened again follows and sets only the example of a whole read", () => {
+  const patterns = new LargeFilePatterns();
+  const reopen = (reads: Reads) => {
+    const file = { path: "/d/file", lengthBytes: LARGE, blockSizeBytes: 64 * MiB };
+    const isWhole = patterns.noteReopen(file, file);
+    for (const one of reads) assert.equal(patterns.noteRead(file, ...one), null);
+    return isWhole;
+  };
+  assert.deepEqual([WHOLE, WHOLE, HEADER, HEADER].map(reopen), [false, true, true, false]);
+  use(patterns, "/d/file", FOOTER);
+  assert.deepEqual([[], [[MiB, MiB]] as const, FOOTER].map(reopen), [false, false, false]);
+  assert.deepEqual(use(patterns, "/d/file", []), [LARGE - 4096, 4096]);
+});
+
 test("each directory follows its own examples, and a new one those of others", () => {
   const patterns = new LargeFilePatterns();
   use(patterns, "/headers/0", HEADER);

@@ -149,11 +149,18 @@ type Example = {
   readBytes: number;
   /** It is closed, or was read whole. */
   isFinished: boolean;
+  /** The kernel may have served some of its reads, so it shows a pattern only if read whole. */
+  readonly isReopened: boolean;
 };
 
 type LargeFile = Pick<FileStatus, "path" | "lengthBytes" | "blockSizeBytes">;
 
 const directoryOf = ({ path }: LargeFile) => path.slice(0, path.lastIndexOf("/"));
+
+function newExample(file: LargeFile, isReopened: boolean): Example {
+  const [directory, lengthBytes] = [directoryOf(file), file.lengthBytes];
+  return { directory, lengthBytes, first: null, readBytes: 0, isFinished: false, isReopened };
+}
 
 /** A file that is first read at byte 0 is no sample: its reader may be on the way to the end. */
 function isSample({ first, readBytes, lengthBytes }: Example): boolean {
@@ -189,10 +196,19 @@ export class LargeFilePatterns {
 
   /** @param key names this open in `noteRead` and `noteEnd` */
   noteOpen(key: object, file: LargeFile): Prediction | null {
-    const [directory, lengthBytes] = [directoryOf(file), file.lengthBytes];
-    this.#open.set(key, { directory, lengthBytes, first: null, readBytes: 0, isFinished: false });
+    this.#open.set(key, newExample(file, false));
     const [example] = this.#examples.splice(this.#exampleFor(file), 1);
     return example === undefined ? null : predictedBy(example, file);
+  }
+
+  /** The same for a file of which the kernel may have pages. @returns whether it is read whole */
+  noteReopen(key: object, file: LargeFile): boolean {
+    this.#open.set(key, newExample(file, true));
+    const at = this.#exampleFor(file);
+    const example = this.#examples.at(at);
+    const isWhole = example !== undefined && predictedBy(example, file)?.kind === "whole";
+    if (isWhole) this.#examples.splice(at, 1);
+    return isWhole;
   }
 
   /** Whether a small share of a file is predicted to be read. Spends no example. */
@@ -215,9 +231,11 @@ export class LargeFilePatterns {
     const isFirst = example.first === null;
     example.readBytes += lengthBytes;
     example.first ??= { startBytes, lengthBytes };
-    if (isFirst && this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
-    if (example.readBytes >= example.lengthBytes) this.noteEnd(key);
-    return isFirst ? footerBytesOf(example) : null;
+    const isWhole = example.readBytes >= example.lengthBytes;
+    const isShown = example.isReopened ? isWhole : isFirst;
+    if (isShown && this.#examples.push(example) > EXAMPLES_MAX) this.#examples.shift();
+    if (isWhole) this.noteEnd(key);
+    return isFirst && isShown ? footerBytesOf(example) : null;
   }
 
   noteEnd(key: object): void {

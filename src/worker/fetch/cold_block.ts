@@ -39,6 +39,8 @@ export type ColdBlock = {
   readonly findsHolders?: boolean;
   /** Whether `holder` is its only source. */
   readonly isPeerOnly?: boolean;
+  /** Whether its reader is expected to take all of it. */
+  readonly isReadWhole?: boolean;
   /** Set if its reader will ask this worker for the next block, too. */
   readonly nextRouting?: Routing;
 };

@@ -374,3 +374,14 @@ test("a busy worker queues likely blocks, which delay no reader", () =>
     const fetchedCount = await hintWhileBusy(parts, true);
     assert.equal(await fetchedCount(100), 100);
   }));
+
+test("a scan takes the space of a whole block from its start on, and other reads do not", () =>
+  withStore(async ({ read, load, fixture, requestOf }) => {
+    await load({ file: 9 });
+    await fixture.channel.unary(methods.RemoveBlock, requestOf({ file: 9 }));
+    await read({ file: 1, length: PAGE_BYTES });
+    await read({ file: 2, offset: MiB, length: PAGE_BYTES }, { isScan: true });
+    await until(() => usedBytes(fixture) === 2 * PAGE_BYTES);
+    await read({ file: 3, length: PAGE_BYTES }, { isScan: true });
+    await until(() => usedBytes(fixture) === 2 * PAGE_BYTES + BLOCK_BYTES);
+  }));

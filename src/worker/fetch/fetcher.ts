@@ -103,7 +103,7 @@ export class Fetcher {
 
   /** Fetches the first bytes of a demand. */
   read(block: ColdBlock, demand: Demand): Promise<Fetched> {
-    const { startBytes } = demand;
+    const { startBytes, isScan = false } = demand;
     const position = block.offsetBytes + startBytes;
     const run =
       this.#readAhead.take(fileIdOfBlock(block.id), position) ?? this.#readAhead.begin(position);
@@ -112,7 +112,8 @@ export class Fetcher {
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
     const extent =
-      planned ?? this.#extents.start(block, this.#firstRangeFor(block, demand), "demand");
+      planned ??
+      this.#extents.start(asReadWhole(block, isScan), this.#firstRangeFor(block, demand), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
@@ -374,7 +375,8 @@ export class Fetcher {
       limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
       rangeBytes: Math.max(rangeBytesOf(Math.min(wantedBytes, totalBytes)), longBytes, promptBytes),
     };
-    let next: ColdBlock | null = block;
+    const isLongRun = run.nextBytes - run.startBytes >= block.lengthBytes;
+    let next: ColdBlock | null = asReadWhole(block, served.isScan === true || isLongRun);
     while (next !== null && this.#prefetch(run, next, plan)) next = nextOf(next);
   }
 
@@ -429,11 +431,13 @@ export class Fetcher {
     await (isLoad ? committed : orTimeout(committed, COMMIT_WAIT_MS, this.#deps));
   }
 
-  async #cache(pages: Pages, { fingerprint }: ColdBlock, purpose: Purpose): Promise<void> {
+  async #cache(pages: Pages, block: ColdBlock, purpose: Purpose): Promise<void> {
     const { store, onEvent } = this.#deps;
-    const { blockId } = pages;
+    const [{ blockId }, { fingerprint }] = [pages, block];
+    // Not once its first pages are gone, or readers in a small cache would evict each other again.
+    const isReadWhole = block.isReadWhole === true && this.#extentAt(block, 0) !== undefined;
     try {
-      if (!(await store.cachePages(pages))) return;
+      if (!(await store.cachePages({ isReadWhole, ...pages }))) return;
       // With a length that the store, the leader or a peer has confirmed, a heartbeat will do.
       const isConfirmed = fingerprint !== undefined || pages.isExtra || purpose === "handover";
       if (!isConfirmed) await this.#commit(pages);
@@ -445,6 +449,9 @@ export class Fetcher {
     }
   }
 }
+
+const asReadWhole = (block: ColdBlock, isReadWhole: boolean): ColdBlock =>
+  isReadWhole ? { ...block, isReadWhole } : block;
 
 function noteSequential({ relay }: ColdBlock): void {
   if (relay !== undefined) relay.isSequential = true;

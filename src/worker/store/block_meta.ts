@@ -369,6 +369,13 @@ export class BlockDirectory {
     return { path, file: await this.#disk.open(path, "create"), staleBytes: 0 };
   }
 
+  /** Makes a spare file of at least this length the data file of a partial block, and opens it. */
+  async reuseAsPartial(id: BlockId, blockBytes: number): Promise<DiskFile | undefined> {
+    const at = this.#spares.findLastIndex(({ lengthBytes }) => lengthBytes >= blockBytes);
+    const [spare] = at < 0 ? [] : this.#spares.splice(at, 1);
+    return spare && (await this.#reuse(spare, this.dataPath(id), blockBytes))?.file;
+  }
+
   /** Opens a second name of a block's file, to write a longer block into. */
   async linkTemp(id: BlockId, baseId: BlockId): Promise<TempFile> {
     const path = this.#newPath("temp", id);

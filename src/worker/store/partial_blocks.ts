@@ -4,6 +4,9 @@
  * A partial block is an entry of the tiers under `partialIdOf` its block, as long as its pages are.
  * So it is charged, evicted, reported and freed like any other. Its bytes are in the under store:
  * after any fault it is simply dropped. With its last page it is renamed to an ordinary block.
+ *
+ * One that is about to be fetched whole overwrites a spare file, so that the system need not
+ * allocate and clear its pages. Its entry is then as long as the whole block.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
@@ -34,6 +37,8 @@ export type Pages = {
   readonly pieces: readonly Payload[];
   /** Whether the whole block is being loaded on request. */
   readonly isLoad: boolean;
+  /** Whether a reader is expected to fetch the whole block. */
+  readonly isReadWhole?: boolean;
   /** Whether a read has brought them from a peer. */
   readonly isExtra?: boolean;
 };
@@ -86,12 +91,14 @@ export class PartialBlocks {
   async recover(id: BlockId, directory: number): Promise<void> {
     const { tiers, directories } = this.#parts;
     const files = directories.at(directory);
-    const pages = (await files.partial(id).readTable().catch(unlessOfDisk))?.pages;
+    const table = await files.partial(id).readTable().catch(unlessOfDisk);
+    const pages = table?.pages;
     const isRedundant = (tiers.get(id) ?? tiers.get(wholeIdOf(id))) !== undefined;
     // A full one was about to be renamed, and no further write would do that.
     if (pages === undefined || isRedundant || pages.bytes % pages.blockBytes === 0)
       return files.retire(id, 0, false);
-    const entry = tiers.adopt({ id, directory, lengthBytes: pages.bytes });
+    const lengthBytes = table?.isAllocated ? pages.blockBytes : pages.bytes;
+    const entry = tiers.adopt({ id, directory, lengthBytes });
     entry.isExpendable = true;
     this.#pages.set(entry, pages);
   }
@@ -135,6 +142,8 @@ export class PartialBlocks {
     invariant(lengthBytes < blockBytes, "the first pages do not complete a partial block");
     const reservation = await reservations.open(id, {
       reserveBytes: isLoad ? blockBytes : lengthBytes,
+      // This evicts now, which leaves a spare file.
+      expectedBytes: pages.isReadWhole === true && !isExtra ? blockBytes : 0,
       place: { expectedBytes: blockBytes },
       isPinned: false,
       isInUfs: true,
@@ -147,7 +156,8 @@ export class PartialBlocks {
       throw error;
     });
     // A sparse file would be of no use as a spare one.
-    const entry = commit({ ...reservation, isExposed: true, isOnProbation: !isLoad }, lengthBytes);
+    const placed = { ...reservation, isExposed: true, isOnProbation: !isLoad };
+    const entry = commit(placed, created.isAllocated ? blockBytes : lengthBytes);
     const cached = new PageSet(blockBytes);
     cached.addSpan(startBytes, lengthBytes);
     this.#pages.set(entry, cached);
@@ -163,10 +173,15 @@ export class PartialBlocks {
   async #createFiles(reservation: Reservation, { blockBytes, startBytes, pieces }: Pages) {
     const { directories, reservations, trim } = this.#parts;
     const { blockId, directory } = reservation;
-    const files = directories.at(directory).partial(blockId);
+    const files = directories.at(directory);
     const lengthBytes = lengthOfAll(pieces);
-    const create = () => files.create(blockBytes, startBytes / PAGE_BYTES, pieces);
-    await trim(directory);
+    const reuse =
+      reservation.bytes < blockBytes
+        ? undefined
+        : () => files.reuseAsPartial(blockId, blockBytes).finally(() => trim(directory));
+    const create = () =>
+      files.partial(blockId).create(blockBytes, startBytes / PAGE_BYTES, pieces, reuse);
+    if (reuse === undefined) await trim(directory);
     return reservations.fit(reservation, lengthBytes, () => {
       const isFull = this.#creations.waitingCount(directory) >= WAITING_CREATIONS_MAX;
       return lengthBytes > CHUNK_BYTES || isFull
@@ -185,8 +200,8 @@ export class PartialBlocks {
       const { handle, open: block } = await open.acquire(entry);
       return await this.#fill(handle, block.checksums, pages).finally(() => open.release(handle));
     } catch (error) {
-      const isIntact =
-        isRockpoolError(error, "RESOURCE_EXHAUSTED") && entry.lengthBytes < pages.blockBytes;
+      const isFull = this.#pages.get(entry)?.bytes === pages.blockBytes;
+      const isIntact = isRockpoolError(error, "RESOURCE_EXHAUSTED") && !isFull;
       if (!isIntact) await this.drop(pages.blockId);
       throw error;
     } finally {
@@ -203,16 +218,18 @@ export class PartialBlocks {
     const files = directories.at(entry.directory).partial(entry.id);
     const firstPage = startBytes / PAGE_BYTES;
     const growth = reservations.beside(entry);
+    const isAllocated = entry.lengthBytes === cached.blockBytes;
     try {
-      await reservations.extend(growth, lengthBytes);
+      if (!isAllocated) await reservations.extend(growth, lengthBytes);
       const crcs = await reservations.fit(growth, lengthBytes, async () => {
         handle.writer ??= await files.openWriter();
         return handle.writer.write(firstPage, pieces);
       });
       checksums.crcs.set(crcs, firstPage);
       cached.addSpan(startBytes, lengthBytes);
-      growth.bytes -= cached.bytes - entry.lengthBytes;
-      entry.lengthBytes = cached.bytes;
+      const grownBytes = isAllocated ? 0 : cached.bytes - entry.lengthBytes;
+      growth.bytes -= grownBytes;
+      entry.lengthBytes += grownBytes;
     } finally {
       tiers.quotas.release(entry.directory, growth.bytes);
     }

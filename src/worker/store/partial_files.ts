@@ -1,9 +1,10 @@
 /**
  * The files of a partial block: a sparse data file with each page at its place, and a page table.
- * The table, little-endian:
+ * In version 2 the data file is not sparse: it was a spare one, and takes the space of the whole
+ * block. The table, little-endian:
  *
  *     offset  size  what
- *     0       8     magic "RPPARTS1"
+ *     0       8     magic "RPPARTS1" or "RPPARTS2"
  *     8       8     id of the partial block
  *     16      8     length of the whole block in bytes
  *     24      4     page size in bytes, 65536
@@ -25,7 +26,7 @@ import type { Payload } from "../../data_plane/payload.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { PageChecksumBuilder, type PageChecksums } from "./page_checksums.ts";
 
-const MAGIC = "RPPARTS1";
+const MAGICS = { sparse: "RPPARTS1", allocated: "RPPARTS2" };
 const HEADER_BYTES = 32;
 
 /** The cached pages of a block. */
@@ -71,13 +72,18 @@ export class PageSet {
   }
 }
 
-export type PageTable = { readonly checksums: PageChecksums; readonly pages: PageSet };
+export type PageTable = {
+  readonly checksums: PageChecksums;
+  readonly pages: PageSet;
+  /** Whether the data file takes the space of the whole block. */
+  readonly isAllocated: boolean;
+};
 
 const positionOfEntry = (page: number) => HEADER_BYTES + PAGE_ENTRY_BYTES * page;
 
-function emptyTable(id: BlockId, blockBytes: number): Buffer {
+function emptyTable(id: BlockId, blockBytes: number, isAllocated: boolean): Buffer {
   const table = Buffer.alloc(positionOfEntry(pageCountOf(blockBytes)));
-  table.write(MAGIC, "latin1");
+  table.write(isAllocated ? MAGICS.allocated : MAGICS.sparse, "latin1");
   table.writeBigUInt64LE(id, 8);
   table.writeBigUInt64LE(BigInt(blockBytes), 16);
   table.writeUInt32LE(PAGE_BYTES, 24);
@@ -88,7 +94,8 @@ function emptyTable(id: BlockId, blockBytes: number): Buffer {
 /** @throws DecodeError when the header is damaged, or the table has another length */
 export function decodePageTable(bytes: Uint8Array): PageTable {
   const table = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (table.length < HEADER_BYTES || table.toString("latin1", 0, 8) !== MAGIC)
+  const magic = table.toString("latin1", 0, 8);
+  if (table.length < HEADER_BYTES || !Object.values(MAGICS).includes(magic))
     throw new DecodeError("Not a page table");
   if (dataPlane().kernel.crc32c(table.subarray(0, 28)) !== table.readUInt32LE(28))
     throw new DecodeError("A page table does not match its own checksum");
@@ -98,7 +105,8 @@ export function decodePageTable(bytes: Uint8Array): PageTable {
     throw new DecodeError(`A page table has ${table.length} B for a block of ${lengthBytes} B`);
   const { crcs, bitmap } = dataPlane().kernel.decodePageTable(table.subarray(HEADER_BYTES));
   const pages = new PageSet(lengthBytes, bitmap);
-  return { pages, checksums: { blockId: table.readBigUInt64LE(8), lengthBytes, crcs } };
+  const checksums = { blockId: table.readBigUInt64LE(8), lengthBytes, crcs };
+  return { pages, checksums, isAllocated: magic === MAGICS.allocated };
 }
 
 /** @returns their checksums */
@@ -155,21 +163,32 @@ export class PartialFiles {
     this.#disk = disk;
   }
 
-  /** Makes the files with the first pages, and leaves them open for further ones. */
-  async create(blockBytes: number, firstPage: number, pieces: readonly Payload[]) {
+  /**
+   * Makes the files with the first pages, and leaves them open for further ones.
+   * @param reuse may put a file of the block's length in the place of the data file, and open it
+   */
+  async create(
+    blockBytes: number,
+    firstPage: number,
+    pieces: readonly Payload[],
+    reuse?: () => Promise<DiskFile | undefined>,
+  ) {
     // This empties any table that a former block of this id has left.
     const table = await this.#disk.open(this.#paths.table, "create");
     let file: DiskFile | undefined;
     try {
-      file = await this.#disk.open(this.#paths.data, "create");
+      file = await reuse?.();
+      const isAllocated = file !== undefined;
+      file ??= await this.#disk.open(this.#paths.data, "create");
       const crcs = new Uint32Array(pageCountOf(blockBytes));
       const written = await writePages(this.#id, file, firstPage, pieces);
       crcs.set(written, firstPage);
-      const bytes = emptyTable(this.#id, blockBytes);
+      const bytes = emptyTable(this.#id, blockBytes, isAllocated);
       bytes.set(dataPlane().kernel.encodePageTable(written), positionOfEntry(firstPage));
       await table.write(bytes, 0);
       const checksums = { blockId: this.#id, lengthBytes: blockBytes, crcs };
-      return { open: { file, checksums }, writer: new PageWriter(this.#id, file, table, false) };
+      const writer = new PageWriter(this.#id, file, table, false);
+      return { open: { file, checksums }, writer, isAllocated };
     } catch (error) {
       await Promise.allSettled([table.close(), file?.close()]);
       throw error;

@@ -84,14 +84,21 @@ function followedBatch(
 /** A batch ends with a page, so that the next ones keep their stored checksums. */
 export function firstBatchOf(span: Span, range: BlockRange, messageCount = 1): Span {
   const { startBytes } = span;
-  // A reader in place gets no bytes, and opens the block's file for each message.
-  const chunkBytes = range.isInPlace ? LONG_CHUNK_BYTES : dataPlane().pool.chunkBytes;
-  const batchBytes = Math.min(chunkBytes, batchBytesAt(startBytes, range));
+  const batchBytes = Math.min(batchBytesMaxOf(range), batchBytesAt(startBytes, range));
   const lengthBytes = Math.min(
     batchBytes - (startBytes % PAGE_BYTES),
     range.chunkBytes * messageCount,
   );
   return { startBytes, endBytes: Math.min(span.endBytes, startBytes + lengthBytes) };
+}
+
+/**
+ * A reader in place gets no bytes, and opens the block's file for each message. So its batches are
+ * long, unless memory is short.
+ */
+function batchBytesMaxOf({ isInPlace }: BlockRange): number {
+  const { chunkBytes } = dataPlane().pool;
+  return isInPlace && chunkBytes >= CHUNK_BYTES ? LONG_CHUNK_BYTES : chunkBytes;
 }
 
 /** After a seek, a client may want only a few bytes: see `demandOf`. */

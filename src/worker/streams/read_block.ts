@@ -265,13 +265,12 @@ class BlockRead {
     const [startBytes, waitMs] = [this.#position, this.#lap()];
     if (batch.origin === "store") this.#context.noteStoreWait?.(waitMs);
     if (this.#origin === "cache") this.#origin = batch.origin;
-    this.#deps.counters[COUNTERS[batch.origin]] += next - startBytes;
     if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
       this.#ahead.catch(() => {}); // thrown where the batch is awaited
     }
     try {
-      for (const piece of batch.pieces) await this.#sendPiece(piece);
+      for (const piece of batch.pieces) await this.#sendPiece(piece, batch.origin);
       if (next < (this.#source?.endBytes ?? 0)) await this.#progress.allows(next);
     } finally {
       releaseAll(batch.pieces);
@@ -283,7 +282,7 @@ class BlockRead {
     }
   }
 
-  async #sendPiece(piece: Payload): Promise<void> {
+  async #sendPiece(piece: Payload, origin: Origin): Promise<void> {
     const [{ chunkBytes }, source] = [this.#range, this.#source];
     invariant(source !== null, "bytes are sent while their source is open");
     for (let at = 0; at < piece.length; at += chunkBytes) {
@@ -291,6 +290,7 @@ class BlockRead {
       if (this.#progress.isEnough) return;
       using data = piece.slice(at, at + chunkBytes);
       const hasCapacity = await this.#reply.send(data, this.#position, source);
+      this.#deps.counters[COUNTERS[origin]] += data.length;
       this.#position += data.length;
       if (!hasCapacity) await Promise.race([this.#reply.drained(), this.#progress.over]);
     }

@@ -233,8 +233,10 @@ export class OpenFiles {
     const file = await (open?.inTurn(find) ?? find());
     // Others have written the file that a program here has only created.
     if (isOvertaken) await file.commit();
-    if (!mode.writes && node.pagesVersion !== versionOf(file.status))
-      await this.#prefetch(actor, file);
+    if (mode.writes || node.openCount > 1) return file;
+    if (node.pagesVersion !== versionOf(file.status)) await this.#prefetch(actor, file);
+    else if (isLargeAndCold(file.status) && this.#patterns.noteReopen(file, file.status))
+      file.readerOf(await file.clientOf(actor.identity)).expectScan();
     return file;
   }
 
@@ -262,7 +264,7 @@ export class OpenFiles {
   /** Reading shows when the store has another version. Before the first byte, that is no error. */
   async #prefetch({ identity, isRetry }: Actor, file: OpenFile): Promise<void> {
     const { node, status } = file;
-    if (node.openCount > 1 || !status.isPersisted) return;
+    if (!status.isPersisted) return;
     const client = await file.clientOf(identity);
     client.files.prefetch(this.#view.noteRead(identity, node));
     try {

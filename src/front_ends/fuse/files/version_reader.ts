@@ -110,6 +110,7 @@ export class VersionReader {
   readonly #file: OpenedFile;
   readonly #budget: ReadBudget;
   #run = new ReadRun();
+  #expectsScan = false;
   #whole: Promise<readonly Payload[]> | null = null;
   /** A header or footer, for the first read. */
   #predicted: { readonly startBytes: number; readonly bytes: Uint8Array } | null = null;
@@ -181,6 +182,11 @@ export class VersionReader {
     return true;
   }
 
+  /** Lets the first read begin a scan, if it is at the start of the file. */
+  expectScan(): void {
+    this.#expectsScan = true;
+  }
+
   /** The reader must have its share of the budget. */
   #fetchWhole(): Promise<readonly Payload[]> {
     if (this.#whole !== null) return this.#whole;
@@ -208,10 +214,12 @@ export class VersionReader {
     if (this.lengthBytes <= SMALL_FILE_BYTES && this.#budget.use(this, this.lengthBytes))
       return sliceAll(await this.#fetchWhole(), offsetBytes, endBytes);
     const isCovered = this.#stream?.covers(offsetBytes) === true;
-    const isSequential = this.#run.noteRead(offsetBytes, endBytes) || isCovered;
+    const isScan = this.#expectsScan && offsetBytes === 0;
+    this.#expectsScan = false;
+    const isSequential = this.#run.noteRead(offsetBytes, endBytes) || isCovered || isScan;
     if (isSequential && this.#budget.use(this, STREAM_BYTES) && !isCovered) {
       this.#stream?.close();
-      this.#stream = new Stream(this.#file, offsetBytes);
+      this.#stream = new Stream(this.#file, offsetBytes, isScan);
     }
     const found = await this.#readStream(offsetBytes, endBytes);
     if (found !== null) return found;
