@@ -363,11 +363,13 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
 
     // A later epoch over more data than the caches hold.
     const evict = async (names: readonly number[]) => {
-      await mounted.files.free(path);
       for (const name of names) {
-        const isGone = async () =>
-          (await mounted.files.getStatus(`${path}/${name}`)).blocks[0]?.locations.length === 0;
-        await mounted.cluster.until("its block is gone", isGone);
+        const file = `${path}/${name}`;
+        const copies = async () =>
+          (await mounted.files.getStatus(file)).blocks[0]?.locations.length;
+        await mounted.cluster.until("its block is known", async () => (await copies()) === 1);
+        await mounted.files.free(file);
+        await mounted.cluster.until("its block is gone", async () => (await copies()) === 0);
         execFileSync("dd", [`if=${mounted.at(`${path}/${name}`)}`, "iflag=nocache", "count=0"], {
           stdio: "ignore",
         });

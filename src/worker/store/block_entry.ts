@@ -153,7 +153,7 @@ export class BlockEntry {
     this.#set(INSPECTED, isSet);
   }
 
-  /** False for a block found at start-up, until a check of all its pages (short_circuit.ts). */
+  /** False for a block found at start-up, until one reader has verified all its pages. */
   get isVerified(): boolean {
     return this.#has(VERIFIED);
   }

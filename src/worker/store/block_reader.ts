@@ -8,12 +8,13 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../base/common/errors.ts";
-import type { BlockId } from "../../base/common/ids.ts";
+import { type BlockId, isPartialId } from "../../base/common/ids.ts";
 import { invariant } from "../../base/common/invariant.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
 import { pageCountOf } from "../../base/kernels/block_kernel.ts";
 import { dataPlane } from "../../data_plane/current_plane.ts";
 import { Payload } from "../../data_plane/payload.ts";
+import type { BlockEntry } from "./block_entry.ts";
 import type { DiskFile } from "./disk.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import { firstDamagedPage } from "./page_checksums.ts";
@@ -37,6 +38,22 @@ export interface ReaderHost {
   /** Takes the block out of service, because it is damaged or its device fails. */
   damaged(reason: string): Promise<void>;
   closed(servedBytes: number): Promise<void>;
+  /** Whether the file may hold bytes of another block, which must not leave the worker. */
+  readonly mayBeStale?: boolean;
+  /** Called when this reader has compared all pages. */
+  verified?(): void;
+}
+
+/**
+ * Files and cells of packs are reused. So another block's bytes may be in the missing pages of a
+ * partial block that is not sparse, and in any page after a power loss.
+ */
+export function trustOf(entry: BlockEntry, { checksums }: OpenBlock) {
+  const isAllocated = isPartialId(entry.id) && entry.lengthBytes === checksums.lengthBytes;
+  const verified = () => {
+    entry.isVerified = true;
+  };
+  return { mayBeStale: isAllocated || !entry.isVerified, verified };
 }
 
 export class BlockReader {
@@ -45,6 +62,8 @@ export class BlockReader {
   readonly #open: OpenBlock;
   readonly #host: ReaderHost;
   #servedBytes = 0;
+  /** The bytes before it have been compared with their checksums. */
+  #verifiedBytes = 0;
   #isClosed = false;
 
   constructor(options: {
@@ -86,15 +105,12 @@ export class BlockReader {
     if (got < pages.length)
       throw await this.#damage(`it ends ${pages.length - got} B early, at ${start + got}`);
     const { checksums } = this.#open;
-    if (
-      isVerifiedLater &&
-      start === positionBytes &&
-      end <= wanted &&
-      checksums.known === undefined
-    )
-      pages.crcs = checksums.crcs.slice(firstPage, pageCountOf(end));
+    const isTrusted = checksums.known === undefined && this.#host.mayBeStale !== true;
+    const isUnseen = isVerifiedLater && isTrusted && start === positionBytes && end <= wanted;
+    if (isUnseen) pages.crcs = checksums.crcs.slice(firstPage, pageCountOf(end));
     const damaged = firstDamagedPage(checksums, firstPage, await plane.crcsOf(pages));
     if (damaged >= 0) throw await this.#damage(`page ${damaged} does not match its checksum`);
+    if (!isUnseen) this.#noteVerified(start, end);
     const payload = pages.slice(positionBytes - start, wanted - start);
     this.#servedBytes += payload.length;
     return payload;
@@ -108,6 +124,11 @@ export class BlockReader {
       at += piece.length;
       yield piece;
     }
+  }
+
+  #noteVerified(startBytes: number, endBytes: number): void {
+    if (startBytes <= this.#verifiedBytes) this.#verifiedBytes = endBytes;
+    if (this.#verifiedBytes === this.lengthBytes) this.#host.verified?.();
   }
 
   get #chunkBytes(): number {

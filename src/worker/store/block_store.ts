@@ -19,7 +19,7 @@ import type { BlockChange } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import { BlockMover } from "./block_mover.ts";
-import { BlockReader, type OpenBlock } from "./block_reader.ts";
+import { BlockReader, type OpenBlock, trustOf } from "./block_reader.ts";
 import type { BlockStoreDeps, BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
@@ -459,16 +459,13 @@ export class BlockStore {
       return this.#openEntry(blockId);
     }
     const damaged = (reason: string) => this.#quarantine(entry, reason);
-    return new BlockReader({
-      open,
-      blockId,
-      host: { damaged, closed },
-    });
+    return new BlockReader({ open, blockId, host: { damaged, closed, ...trustOf(entry, open) } });
   }
 
   #readerOfPacked(entry: BlockEntry, open: OpenBlock): BlockReader {
     const pack = this.#directories.packOf(entry);
     const host = {
+      ...trustOf(entry, open),
       damaged: (reason: string) => this.#quarantine(entry, reason),
       closed: async (servedBytes: number) => {
         entry.noteServed(servedBytes);

@@ -28,6 +28,11 @@ import type { StorageTiers } from "./storage_tiers.ts";
 
 /** Further ones run at once, since each holds memory that fetches need. */
 export const WAITING_CREATIONS_MAX = 32;
+/**
+ * Blocks that are charged in full before they are complete evict others only while they take less
+ * than this share of the cache. That is half of what is on probation, so they spare each other.
+ */
+const ALLOCATED_SHARE = 0.05;
 
 /** Consecutive whole pages of a block. */
 export type Pages = {
@@ -64,6 +69,8 @@ export class PartialBlocks {
   readonly #pages = new WeakMap<BlockEntry, PageSet>();
   /** The end of the last write of each block. Its writes run one after the other. */
   readonly #writes = new Map<BlockId, Promise<unknown>>();
+  /** The lengths of blocks that may be charged in full. Pruned when another one is added. */
+  readonly #allocated = new Map<BlockId, number>();
   /** By directory, so that a slow disk delays no other. */
   readonly #creations = new Semaphores<number>(1);
 
@@ -100,6 +107,7 @@ export class PartialBlocks {
     const lengthBytes = table?.isAllocated ? pages.blockBytes : pages.bytes;
     const entry = tiers.adopt({ id, directory, lengthBytes });
     entry.isExpendable = true;
+    entry.servedBytes = pages.bytes;
     this.#pages.set(entry, pages);
   }
 
@@ -137,19 +145,10 @@ export class PartialBlocks {
 
   async #create(pages: Pages): Promise<BlockEntry> {
     const { tiers, directories, reservations, open, commit, leave } = this.#parts;
-    const { blockId, blockBytes, startBytes, pieces, isLoad, isExtra = false } = pages;
+    const { blockId, blockBytes, startBytes, pieces, isLoad } = pages;
     const [id, lengthBytes] = [partialIdOf(blockId), lengthOfAll(pieces)];
     invariant(lengthBytes < blockBytes, "the first pages do not complete a partial block");
-    const reservation = await reservations.open(id, {
-      reserveBytes: isLoad ? blockBytes : lengthBytes,
-      // This evicts now, which leaves a spare file.
-      expectedBytes: pages.isReadWhole === true && !isExtra ? blockBytes : 0,
-      place: { expectedBytes: blockBytes },
-      isPinned: false,
-      isInUfs: true,
-      isOnProbation: true,
-      isExtra,
-    });
+    const reservation = await this.#reserve(id, pages);
     const created = await this.#createFiles(reservation, pages).catch(async (error: unknown) => {
       await directories.at(reservation.directory).retire(id, 0, false).catch(unlessOfDisk);
       reservations.cancel(reservation);
@@ -164,6 +163,35 @@ export class PartialBlocks {
     tiers.use(entry);
     await open.adopt(entry, created.open, created.writer).finally(() => leave(entry));
     return entry;
+  }
+
+  /** Space for a whole block evicts a block of that length at once, which leaves a spare file. */
+  #reserve(id: BlockId, pages: Pages): Promise<Reservation> {
+    const { blockBytes, pieces, isLoad, isReadWhole = false, isExtra = false } = pages;
+    const place = { expectedBytes: blockBytes };
+    const options = { place, isPinned: false, isInUfs: true, isOnProbation: true, isExtra };
+    const reserve = (reserveBytes: number) =>
+      this.#parts.reservations.open(id, { reserveBytes, ...options });
+    if (isLoad) return reserve(blockBytes);
+    if (!isReadWhole || isExtra || !this.#mayAllocate(blockBytes))
+      return reserve(lengthOfAll(pieces));
+    this.#allocated.set(id, blockBytes);
+    return reserve(blockBytes).catch((error: unknown) => {
+      if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
+      return reserve(lengthOfAll(pieces));
+    });
+  }
+
+  #mayAllocate(blockBytes: number): boolean {
+    const { tiers, reservations } = this.#parts;
+    let totalBytes = blockBytes;
+    for (const [id, lengthBytes] of this.#allocated) {
+      if (reservations.has(id) || tiers.get(id)?.lengthBytes === lengthBytes)
+        totalBytes += lengthBytes;
+      else this.#allocated.delete(id);
+    }
+    const { capacityBytes, usedBytes } = tiers.quotas.usageOf();
+    return usedBytes + blockBytes <= capacityBytes || totalBytes <= ALLOCATED_SHARE * capacityBytes;
   }
 
   /**

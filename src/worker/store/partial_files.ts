@@ -13,7 +13,8 @@
  *     36+8i   4     its complement; anything else, such as zeros, means that the page is missing
  *
  * A page's entry is written after its bytes, so kill -9 leaves no entry without them. Nothing is
- * synced: after a power cut an entry may lack its bytes, which the check of each read finds.
+ * synced: after a power cut an entry may stand for zeros or for bytes of another block, which the
+ * check of each read finds.
  * @module
  */
 import { DecodeError } from "../../base/common/bytes.ts";

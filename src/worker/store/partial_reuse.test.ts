@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { partialIdOf } from "../../base/common/ids.ts";
 import { CHUNK_BYTES, PAGE_BYTES } from "../../base/common/limits.ts";
@@ -21,6 +21,7 @@ import {
   read,
   readOnce,
   sideFile,
+  write,
 } from "./store_fixture.ts";
 
 const FIXTURE = "test/fixtures/worker/page_table_v2.bin";
@@ -43,20 +44,81 @@ async function withSpare(folder: Folder, bytes = FORMER) {
   return store;
 }
 
+const FULL = Array.from({ length: 20 }, (_, at) => id(10 + at));
+const FULL_QUOTA_BYTES = FULL.length * FORMER.length + HALF_BYTES;
+
+/** One block is 5% of it, and half a block is free. */
+async function fullStore(folder: Folder) {
+  const store = await open(folder, nodeDisk(), FULL_QUOTA_BYTES);
+  for (const one of FULL) await cache(store, one, FORMER);
+  return store;
+}
+
 test("a block that is read whole overwrites the file of the block that it evicts", () =>
   inFolder(async (folder) => {
-    const store = await open(folder, nodeDisk(), 2 * FORMER.length + HALF_BYTES);
-    for (const one of [formerId, id(3)]) await cache(store, one, FORMER);
-    const { ino } = statSync(dataFile(folder, formerId));
+    const store = await fullStore(folder);
+    const inodes = FULL.map((one) => statSync(dataFile(folder, one)).ino);
+    const usedBytes = store.usedBytes - FORMER.length + BLOCK.length;
     await cacheHalf(store, 1);
-    assert.deepEqual([store.has(id(3)), store.has(formerId)], [true, false]);
-    assert.equal(store.usedBytes, FORMER.length + BLOCK.length);
+    assert.equal(store.usedBytes, usedBytes);
     assert.equal(await cacheHalf(store, 0), true);
-    assert.equal(store.usedBytes, FORMER.length + BLOCK.length);
-    assert.equal(statSync(dataFile(folder, blockId)).ino, ino);
+    assert.equal(store.usedBytes, usedBytes);
+    const evicted = inodes.filter((_, at) => !store.has(FULL[at] ?? blockId));
+    assert.deepEqual(evicted, [statSync(dataFile(folder, blockId)).ino]);
     assert.ok(BLOCK.equals(readFileSync(dataFile(folder, blockId))));
     await store.close();
   }));
+
+test("in a full cache, a block beyond the share of such blocks evicts only for its pages", () =>
+  inFolder(async (folder) => {
+    const store = await fullStore(folder);
+    await cacheHalf(store, 0);
+    await cacheHalf(store, 0, { blockId: id(3) });
+    assert.equal(FULL.filter((one) => store.has(one)).length, FULL.length - 1);
+    await cacheHalf(store, 1);
+    await cacheHalf(store, 0, { blockId: id(4) });
+    assert.equal(store.lengthOf(partialIdOf(id(4))), BLOCK.length);
+    await store.close();
+  }));
+
+test("if only its first pages fit beside pinned blocks, they are cached", () =>
+  inFolder(async (folder) => {
+    const store = await open(folder, nodeDisk(), FULL_QUOTA_BYTES);
+    for (const one of FULL) await write(store, one, FORMER, true);
+    await cacheHalf(store, 0);
+    assert.equal(store.usedBytes, FULL_QUOTA_BYTES);
+    await store.close();
+  }));
+
+test("a reader that would verify pages by itself gets no former bytes of a spare file", () =>
+  inFolder(async (folder) => {
+    const store = await withSpare(folder);
+    await cacheHalf(store, 0);
+    const reader = await store.partial.openReader(blockId);
+    assert.ok(reader !== null);
+    await assert.rejects(reader.read(HALF_BYTES, PAGE_BYTES, true), { status: "DATA_LOSS" });
+    await reader.close();
+    await store.close();
+  }));
+
+for (const isReadBefore of [false, true])
+  test(`after a restart, pages ${isReadBefore ? "go unseen once all" : "are verified until all"} were read`, () =>
+    inFolder(async (folder) => {
+      const first = await open(folder);
+      await cache(first, blockId, BLOCK);
+      await first.close();
+      const store = await open(folder);
+      await read(store, blockId, isReadBefore ? 0 : PAGE_BYTES);
+      writeFileSync(dataFile(folder, blockId), FORMER, { flag: "r+" });
+      const reader = await store.openReader(blockId);
+      assert.ok(reader !== null);
+      const reading = reader.read(0, PAGE_BYTES, true);
+      if (isReadBefore) (await reading).release();
+      else await assert.rejects(reading, { status: "DATA_LOSS" });
+      await reader.close();
+      assert.equal(store.has(blockId), isReadBefore);
+      await store.close();
+    }));
 
 test("the former bytes of a spare file are not served, and its space is charged after a restart", () =>
   inFolder(async (folder) => {

@@ -83,7 +83,8 @@ test("while memory is short, a message names only a page", () =>
   withFile(async (fixture) => {
     const { pool } = dataPlane();
     const held: Payload[] = [];
-    while (pool.chunkBytes > PAGE_BYTES) held.push(pool.allocate(8 * MiB));
+    while (pool.chunkBytes > PAGE_BYTES && held.length * 8 * MiB < pool.capacityBytes)
+      held.push(pool.allocate(8 * MiB));
     const startBytes = CONTENT.length - 3 - 2 * PAGE_BYTES;
     const lengths = await readInPlace(fixture, startBytes).finally(() => releaseAll(held));
     assert.deepEqual(lengths, [PAGE_BYTES, PAGE_BYTES, 3]);
